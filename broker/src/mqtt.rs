@@ -2,7 +2,7 @@
 //! change in a journal in its log. Slaves only copy the log. Every master serves reads. See docs/internals/mqtt.md.
 //!
 //! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
-//! - `renamed`: sessions in a copy of the cluster
+//! - `renamed`: sessions in a copy of the cluster; `places`: where the rows are in the journal
 //! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
 //! - Requests: `write`, `read`, `lease`, `queries`
 
@@ -12,6 +12,7 @@ pub mod journal;
 mod lease;
 pub mod maintenance;
 pub mod metrics;
+mod places;
 mod queries;
 mod read;
 mod renamed;

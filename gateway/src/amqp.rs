@@ -6,8 +6,7 @@
 //! - `destination`: finding and creating topics
 //! - Sending: `sender`, `transaction`
 //! - Receiving: each subscription has an `owner` task, which maintains its `group` on the brokers and starts its
-//!   `reader`s. They fill its `feed`, from which each `consumer` takes messages. `in_flight` keeps a popped message
-//!   invisible until it is settled.
+//!   `reader`s. They fill its `feed`, from which each `consumer` takes messages.
 //! - Across gateways: `temporary` destinations, and the uniqueness of a `client_id`
 
 mod client_id;
@@ -21,7 +20,6 @@ mod feed;
 mod frame;
 mod group;
 mod handshake;
-mod in_flight;
 mod links;
 mod message;
 mod owner;
@@ -41,11 +39,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use daemon::metrics::Metrics;
 use frontend::budget::Budget;
 use parking_lot::Mutex;
-use tokio::sync::watch;
-use tokio::task::JoinHandle;
 
-pub use self::endpoint::Outcome;
-pub use self::in_flight::{InFlightGuard, Location};
 use crate::state::Gateway;
 
 /// Sessions, links and transactions may use as much memory as `maxBufferedBytes`, and at least this much.
@@ -60,32 +54,19 @@ pub struct Shared {
     /// The consumers' part of the buffer budget; the rest is reserved for producers.
     bytes: Arc<Budget>,
     link_bytes: Arc<Budget>,
-    /// Each task that a graceful shutdown waits for holds a receiver.
-    tasks: watch::Sender<()>,
-    /// By [`endpoint::Outcome`].
+    /// By [`crate::in_flight::Outcome`].
     settled: [AtomicU64; 4],
     expired: AtomicU64,
-    unconfirmed: AtomicU64,
 }
 
 impl Shared {
     pub fn new(bytes: &Arc<Budget>, limit: usize) -> Shared {
-        let (client_ids, owners, tasks, settled, expired, unconfirmed) = Default::default();
+        let (client_ids, owners, settled, expired) = Default::default();
         let id = format!("gantry-gateway@{}", client::message::unique_key());
         let bytes = bytes.child("half of maxBufferedBytes for consumers", limit / 2);
         let link_bytes =
             Budget::new("maxBufferedBytes, for AMQP sessions and links", limit.max(MIN_LINK_BYTES));
-        Shared { id, client_ids, owners, bytes, link_bytes, tasks, settled, expired, unconfirmed }
-    }
-
-    /// Resolves once the cleanup for all closed connections has been sent to the brokers.
-    pub async fn finished(&self) {
-        self.tasks.closed().await;
-    }
-
-    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-        let running = self.tasks.subscribe();
-        tokio::spawn(futures::FutureExt::map(task, move |()| drop(running)))
+        Shared { id, client_ids, owners, bytes, link_bytes, settled, expired }
     }
 }
 
@@ -95,9 +76,11 @@ pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
         "gantry_gateway_amqp_settled",
         "Messages delivered to consumers, by outcome.",
         move |emit| {
-            let Shared { settled, expired, unconfirmed, .. } = &gateway.amqp;
+            let Shared { settled, expired, .. } = &gateway.amqp;
             let outcomes = ["accepted", "released", "failed", "rejected", "expired", "unconfirmed"];
-            for (outcome, count) in outcomes.into_iter().zip(settled.iter().chain([expired, unconfirmed])) {
+            for (outcome, count) in
+                outcomes.into_iter().zip(settled.iter().chain([expired, &gateway.unconfirmed]))
+            {
                 emit(&[("outcome", outcome)], count.load(Relaxed) as f64);
             }
         },

@@ -4,7 +4,7 @@
 //! - `server`: ports, PROXY header and TLS; `login`: authentication and authorization
 //! - `port`: listeners; `peer`: an accepted connection; `counters`: counters per protocol
 //! - `message`: the stored message format of both protocols; `send`: storing messages across a failover
-//! - `outages`: the broker groups that are unavailable
+//! - `outages`: the broker groups that are unavailable; `in_flight`: keeps a popped message invisible until it is settled
 //! - `mqtt`, `amqp`: the protocols, which are independent of each other
 //!
 //! Broker calls, users and resource limits are in the `frontend` crate.
@@ -13,6 +13,7 @@
 mod amqp;
 pub mod config;
 mod counters;
+mod in_flight;
 mod login;
 mod message;
 mod metrics;

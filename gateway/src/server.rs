@@ -24,7 +24,7 @@ pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
     let _mqtt_tasks = crate::mqtt::start(&gateway);
     join_all(listeners.into_iter().map(|listener| listen(listener, &gateway))).await;
     gateway.stopping.wait().await;
-    let _ = timeout(frontend::cluster::CALL_TIMEOUT, gateway.amqp.finished()).await;
+    let _ = timeout(frontend::cluster::CALL_TIMEOUT, gateway.finished()).await;
 }
 
 async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: &Arc<Gateway>) {

@@ -1,6 +1,7 @@
 //! State shared by all connections of a gateway.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use daemon::signals::Shutdown;
 use daemon::tls::{Acceptor, Port};
@@ -10,6 +11,8 @@ use frontend::origin::LoadBalancers;
 use frontend::run::Process;
 use frontend::slots::Slots;
 use frontend::users::Permissions;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 use crate::counters::Counters;
 use crate::outages::Outages;
@@ -29,6 +32,10 @@ pub struct Gateway {
     pub login_bytes: Arc<Budget>,
     pub bytes: Arc<Budget>,
     counters: [Counters; 2],
+    /// Outcomes of popped messages that no broker has confirmed.
+    pub unconfirmed: AtomicU64,
+    /// Each task that a graceful shutdown waits for holds a receiver.
+    tasks: watch::Sender<()>,
     /// Triggered when clients must disconnect for shutdown.
     pub stopping: Shutdown,
 }
@@ -50,6 +57,8 @@ impl Gateway {
             mqtt: crate::mqtt::Shared::new(&config, &bytes),
             bytes,
             counters: Default::default(),
+            unconfirmed: AtomicU64::new(0),
+            tasks: watch::Sender::default(),
             stopping: Shutdown::new(),
             config,
         })
@@ -57,5 +66,16 @@ impl Gateway {
 
     pub fn counters(&self, protocol: Protocol) -> &Counters {
         &self.counters[protocol as usize]
+    }
+
+    /// Starts a task that a graceful shutdown waits for.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        let running = self.tasks.subscribe();
+        tokio::spawn(futures::FutureExt::map(task, move |()| drop(running)))
+    }
+
+    /// Resolves once the cleanup for all closed connections has been sent to the brokers.
+    pub async fn finished(&self) {
+        self.tasks.closed().await;
     }
 }

@@ -106,6 +106,7 @@ impl Decision<'_> {
             return Ok(vec![Verdict::LeaseExpired; count]);
         };
         gateway.silent_ms = 0;
+        self.state.limits = Some(header.limits);
         for Entry { connection, action } in entries.into_iter().skip(gateway.row.verdicts.len()) {
             let connection = ConnectionId { gateway: id, number: connection };
             let verdict =
@@ -179,6 +180,11 @@ impl Decision<'_> {
             Action::Received { packet_id } => self.change(Change::Received { id: attached?, packet_id }),
             Action::Completed { packet_id } => self.change(Change::Completed { id: attached?, packet_id }),
             Action::Advance { positions } => self.change(Change::Advance { id: attached?, positions }),
+            Action::Vacate { key, force } => {
+                if let Some((id, _)) = self.state.find(&key) {
+                    self.take_over(id, force)?;
+                }
+            }
             Action::ForgetShare { group } => self.change(Change::RemoveShare { group }),
         }
         Ok(Verdict::Done)
@@ -306,7 +312,11 @@ impl Decision<'_> {
         match self.router.queue(&message.name).or_else(|| self.router.default_queue(&message.name)) {
             Some(queue) => {
                 self.output.wills += 1;
-                self.store(queue, message, user);
+                let limits = self.state.limits.filter(|_| message.retain);
+                // Without room, the name's old message is deleted, because it would contradict the will.
+                let has_room =
+                    limits.is_none_or(|limits| self.check_retained(&message, &user, &limits).is_ok());
+                self.store(queue, message, has_room.then_some(user));
             }
             None => self.output.lost_wills.push(message.name),
         }
@@ -338,23 +348,23 @@ impl Decision<'_> {
             self.check_retained(&message, &user, limits)?;
         }
         let queue = self.router.queue(&message.name).ok_or(Verdict::NotWritable)?;
-        self.store(queue, message, user);
+        self.store(queue, message, Some(user));
         if let Some(packet_id) = packet_id {
             self.change(Change::AddUnreleased { id, packet_id });
         }
         Ok(())
     }
 
-    /// Adds a message to the append. If it is retained, it counts for `user`.
-    fn store(&mut self, queue: Arc<Queue>, message: Message, user: String) {
+    /// Adds a message to the append. If it is retained, it counts for `owner`; without one, it only deletes the old one.
+    fn store(&mut self, queue: Arc<Queue>, message: Message, owner: Option<String>) {
         if !self.state.topics.contains(&*queue.topic) {
             self.change(Change::PutTopic { topic: queue.topic.to_string() });
         }
         let retained = message.retain.then(|| {
             let name = message.name.clone();
-            if message.body.is_empty() {
+            let Some(user) = owner.filter(|_| !message.body.is_empty()) else {
                 return Change::RemoveRetained { name };
-            }
+            };
             let expires_ms =
                 properties::get(&message.properties, property::EXPIRES).and_then(|ms| ms.parse().ok());
             let (size, copy) = (retained_bytes(&message) as u32, self.copy(message.clone(), self.now_ms));

@@ -130,10 +130,10 @@ pub(super) fn apply_timeouts(broker: &Broker, now_ms: i64) -> Result<(), Respons
 pub(super) fn compact(broker: &Broker, expiring_end: u64) -> Result<(), ResponseError> {
     in_batches(broker, |decision| {
         let state = &*decision.state;
-        let is_old =
-            |offset: u64| offset < state.place.offset && (offset < expiring_end || is_too_long(state));
-        let oldest = state.oldest_row().filter(|(place, _)| is_old(place.offset)).cloned();
-        oldest.map_or(Ok(false), |(_, key)| rewrite(broker, decision, key).map(|()| true))
+        let base = state.base().offset;
+        let is_old = base < state.place.offset && (base < expiring_end || is_too_long(state));
+        let oldest = is_old.then(|| decision.state.oldest_row()).flatten();
+        oldest.map_or(Ok(false), |key| rewrite(broker, decision, key).map(|()| true))
     })?;
     // Each record states the base from before its own changes, so only one more record releases the old ones.
     let recorded = journal::recorded_base(&broker.store).map_err(ResponseError::failed)?;
@@ -163,7 +163,7 @@ fn rewrite(broker: &Broker, decision: &mut Decision<'_>, key: RowKey) -> io::Res
         }
         RowKey::Topic(topic) => Change::RemoveTopic { topic: topic.to_string() },
         RowKey::Retained(name) => {
-            let (row, name) = (state.retained[&name].clone(), name.to_string());
+            let (row, name) = (Retained::clone(&state.retained[&name]), name.to_string());
             match copy_retained(broker, decision, &name, row)? {
                 Some(row) => Change::PutRetained { name, row },
                 None => Change::RemoveRetained { name },

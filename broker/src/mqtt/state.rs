@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use protocol::mqtt::{InFlight, Positions, SessionKey, Share, Subscription, Will};
+use protocol::mqtt::{InFlight, Limits, Positions, SessionKey, Share, Subscription, Will};
 use remoting::shares::Shares;
 
 use super::change::{Change, ConnectionId, GatewayRow, Presence, Retained, Session};
+use super::places::Places;
 use crate::connection::wake::WakeHandle;
 
 /// Approximate memory of a session and of a retained message, besides their parts of variable size.
@@ -22,12 +23,13 @@ pub struct State {
     pub has_appended: bool,
     pub gateways: BTreeMap<u64, Gateway>,
     sessions: HashMap<u64, Box<Session>>,
-    pub session_ids: BTreeMap<SessionKey, u64>,
+    /// Boxed like the retained rows, because the nodes of a B-tree are about half empty.
+    pub session_ids: BTreeMap<Box<SessionKey>, u64>,
     pub connections: BTreeMap<ConnectionId, u64>,
     /// Sessions without a connection, by [`Presence::due_ms`].
     pub due: BTreeSet<(i64, u64)>,
     pub next_session_id: u64,
-    pub retained: BTreeMap<Arc<str>, Retained>,
+    pub retained: BTreeMap<Arc<str>, Box<Retained>>,
     pub topics: BTreeSet<String>,
     /// Changes whenever a topic is added.
     pub topics_version: u64,
@@ -37,9 +39,9 @@ pub struct State {
     /// Those of `share_groups` that gateways must delete. Not stored.
     pub unused_shares: Vec<String>,
     pub usage: Usage,
-    /// Where the last `Put` of each row is.
-    places: HashMap<RowKey, Place>,
-    by_place: BTreeSet<(Place, RowKey)>,
+    /// Those of the last write, for the wills that no write causes. Not stored.
+    pub limits: Option<Limits>,
+    places: Places,
 }
 
 /// Where a record is in the journal.
@@ -94,13 +96,13 @@ impl State {
     }
 
     /// Returns the row whose last `Put` is oldest.
-    pub fn oldest_row(&self) -> Option<&(Place, RowKey)> {
-        self.by_place.first()
+    pub fn oldest_row(&mut self) -> Option<RowKey> {
+        self.places.oldest_row()
     }
 
     /// Returns the place at which a replay must begin.
     pub fn base(&self) -> Place {
-        self.by_place.first().map_or(self.place, |(place, _)| *place)
+        self.places.first().unwrap_or(self.place)
     }
 
     pub fn apply(&mut self, change: Change) {
@@ -170,7 +172,7 @@ impl State {
                 self.remove_retained(&name);
                 let name = Arc::<str>::from(name);
                 self.usage.retained_bytes.add(row.user.clone(), row.size as usize);
-                self.retained.insert(name.clone(), row);
+                self.retained.insert(name.clone(), Box::new(row));
                 self.on_put(RowKey::Retained(name));
             }
             Change::RemoveRetained { name } => self.remove_retained(&name),
@@ -205,7 +207,7 @@ impl State {
         self.usage.session_bytes.add(user.clone(), session_bytes(&session));
         session.state.subscriptions.iter().for_each(|subscription| self.join_share(user, subscription));
         self.index_presence(id, &session.presence);
-        self.session_ids.insert(session.key.clone(), id);
+        self.session_ids.insert(Box::new(session.key.clone()), id);
         self.sessions.insert(id, session);
         self.next_session_id = self.next_session_id.max(id + 1);
         self.on_put(RowKey::Session(id));
@@ -299,15 +301,11 @@ impl State {
     }
 
     fn on_put(&mut self, key: RowKey) {
-        self.on_removed(key.clone());
-        self.places.insert(key.clone(), self.place);
-        self.by_place.insert((self.place, key));
+        self.places.put(key, self.place);
     }
 
     fn on_removed(&mut self, key: RowKey) {
-        if let Some(place) = self.places.remove(&key) {
-            self.by_place.remove(&(place, key));
-        }
+        self.places.remove(&key);
     }
 }
 

@@ -119,6 +119,7 @@ impl Home {
     /// Makes the next request replay the journal, as a new master does.
     fn restart(&self) {
         *self.broker.mqtt.cache.lock() = Cache::default();
+        self.broker.mqtt.with_state(&self.broker, |_, state| state.limits = Some(LIMITS)).unwrap();
     }
 
     /// Returns the offsets of the records from `at` on, and the keys of the messages among them.
@@ -315,4 +316,19 @@ fn the_default_topic_stays_read_only_when_its_configuration_is_lost() {
     home.broker.topics.remove("MQTT", now_ms(), || Ok(())).unwrap();
     crate::tables::reconcile::reconcile_with_log(&home.broker).unwrap();
     assert_eq!(perm(), Some(4));
+}
+
+#[test]
+fn a_retained_will_is_published_but_not_retained_beyond_the_limit() {
+    let mut home = Home::new(&[]);
+    for number in 0..8 {
+        let will =
+            Will { message: home.message(&format!("state/{number}"), true, "gone"), ..Will::default() };
+        let request = Box::new(Connect { will: Some(Box::new(will)), ..Connect::default() });
+        let actions =
+            [Action::Connect { request }, Action::Disconnect { publish_will: true, expiry_s: None }];
+        home.write(0, actions.map(|action| Entry { connection: number, action }).into());
+    }
+    let retained = home.broker.mqtt.with_state(&home.broker, |_, state| state.retained.len()).unwrap();
+    assert_eq!((home.records(0).1.len(), retained), (8, 4));
 }

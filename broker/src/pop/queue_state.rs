@@ -3,12 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::pop::HOLDER_PREFIX;
 use protocol::requests::ChangeInvisibleTime;
 use serde::{Deserialize, Serialize};
 use store::time::is_future;
-
-/// Prefix of the attempt id with which a gateway keeps message groups in order; see [`PopParams::holder`].
-const HOLDER_PREFIX: &str = "holder:";
 
 /// One group's progress in one queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

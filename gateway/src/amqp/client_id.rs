@@ -32,7 +32,7 @@ use crate::state::Gateway;
 const LEASE: Duration = Duration::from_secs(15);
 const RENEWAL: Duration = Duration::from_secs(5);
 /// How long a claim waits for the ID, which a connection that has just closed may still hold.
-const PATIENCE: Duration = Duration::from_secs(2);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keeps other connections from using a client ID.
 pub struct ClientIdGuard {
@@ -52,7 +52,7 @@ pub async fn claim(gateway: &Arc<Gateway>, user: &str, client_id: &str) -> Resul
     let group = format!("{}{hash}", access::JMS_CLIENT_PREFIX);
     let claim = Claim { gateway: gateway.clone(), group, is_cluster_wide: !is_generated(client_id) };
     let ((granted, is_granted), (holder, held)) = (oneshot::channel(), oneshot::channel());
-    gateway.amqp.spawn(claim.run(granted, holder));
+    gateway.spawn(claim.run(granted, holder));
     match is_granted.await {
         Ok(()) => Ok(ClientIdGuard { _held: held }),
         Err(_) => Err(Condition::Locked.error(format_args!("client id {client_id:.200} is in use"))),
@@ -61,7 +61,7 @@ pub async fn claim(gateway: &Arc<Gateway>, user: &str, client_id: &str) -> Resul
 
 impl Claim {
     async fn run(self, granted: oneshot::Sender<()>, mut holder: oneshot::Sender<()>) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CLAIM_TIMEOUT;
         while !Box::pin(self.try_acquire()).await {
             if Instant::now() >= deadline || holder.is_closed() {
                 return;

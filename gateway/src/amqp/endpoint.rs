@@ -16,8 +16,9 @@ use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, Frame};
 use super::terminus::{Terminus, is_dynamic};
 use super::value::{Value, code};
+pub use crate::in_flight::Outcome;
 pub use incoming::Delivery;
-pub use outgoing::{Modification, Outcome};
+pub use outgoing::Modification;
 
 /// The session window, effectively unlimited because link credit and TCP already limit the input.
 const WINDOW: u32 = i32::MAX as u32;

@@ -17,9 +17,9 @@ use protocol::message::Record;
 use protocol::properties::{self, names};
 use tokio::sync::{Notify, watch};
 
-use super::in_flight::{InFlightGuard, Location};
 use super::selector::Selector;
 use super::terminus::Subscription;
+use crate::in_flight::{InFlightGuard, Location};
 use dispatch::State;
 
 /// Retry limit of a subscription without a consumer group. Equals a consumer group's default.

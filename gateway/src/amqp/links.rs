@@ -83,7 +83,7 @@ impl Links {
         done: UnboundedSender<TaskResult>,
     ) -> Links {
         let (pending_sends, waiting) = unbounded_channel();
-        peer.gateway.amqp.spawn(sender.clone().run(waiting, done.clone()));
+        peer.gateway.spawn(sender.clone().run(waiting, done.clone()));
         let (wake, roles, first, transactions, last_transaction, sending_bytes, tasks) = Default::default();
         let mut throttle = Throttle::default();
         login.refresh(&mut throttle);
@@ -363,7 +363,7 @@ impl Links {
     fn spawn(&mut self, task: impl Future<Output = TaskResult> + Send + 'static) {
         let (task, done) = (Box::pin(task), self.done.clone());
         self.tasks += 1;
-        self.peer.gateway.amqp.spawn(async move { _ = done.send(task.await) });
+        self.peer.gateway.spawn(async move { _ = done.send(task.await) });
     }
 }
 

@@ -66,7 +66,7 @@ async fn send_command<T>(
     let (reply, reply_rx) = oneshot::channel();
     let start = |name: &String| {
         let (sender, commands) = mpsc::unbounded_channel();
-        gateway.amqp.spawn(
+        gateway.spawn(
             Owner {
                 gateway: gateway.clone(),
                 name: name.clone(),

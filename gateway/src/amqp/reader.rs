@@ -20,7 +20,7 @@ use frontend::now_ms;
 use frontend::receipt::{Receipt, record_at};
 use futures::future::join_all;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::pop::MAX_MESSAGES;
+use protocol::pop::{HOLDER_PREFIX, MAX_MESSAGES};
 use protocol::properties::{self, names};
 use protocol::requests::{
     DecodeExt, Fields, POP_FROM_FIRST, PULL_SUBSCRIPTION, PULL_SUSPEND, PopMessage, PopMessageReply,
@@ -31,10 +31,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::endpoint::Outcome;
 use super::feed::{Demand, Feed, Message};
-use super::in_flight::{InFlightGuard, Location};
 use super::message::Stored;
 use super::terminus::{Kind, Subscription};
 use crate::Protocol;
+use crate::in_flight::{InFlightGuard, Location};
 use crate::state::Gateway;
 
 /// The group used for pulls. It exists on every broker, and no offsets are committed for it.
@@ -48,8 +48,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 const SKIP_DELAY: Duration = Duration::from_millis(5);
 /// How many records are read again at a time. Each can have `maxMessageSize`.
 const MAX_RELOADS: usize = 4;
-/// Brokers recognize a holder by this prefix of the attempt id.
-const HOLDER_PREFIX: &str = "holder:";
 /// Retries that brokers allow beyond a consumer group's `retryMaxTimes`.
 const GRACE_RETRIES: u32 = 2;
 

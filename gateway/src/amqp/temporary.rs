@@ -2,7 +2,7 @@
 //!
 //! All share one topic, in which the tag of a message is its destination's address. Any gateway can therefore send to
 //! them, and the gateway of the creator reads them with a subscription that has no consumer group. The address is a
-//! secret: whoever knows it may send, but only the connection that created it may consume.
+//! secret: any client that knows it may send, but only the connection that created it may consume.
 
 use std::sync::Arc;
 

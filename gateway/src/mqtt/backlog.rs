@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::home;
 use super::mapping::Envelope;
-use super::outbox::{Delivery, Message, Source};
+use super::outbox::{Delivery, LAG_GRACE_PERIOD, Message, Source};
 use super::reason::Rejection;
 use crate::state::Gateway;
 
@@ -72,6 +72,11 @@ impl<'a> Backlog<'a> {
 
     pub fn is_empty(&self) -> bool {
         self.ready.is_empty() && self.fetch.is_none() && self.repeats.is_empty() && self.retained.is_empty()
+    }
+
+    /// Returns whether fetched messages have waited for the client for longer than [`LAG_GRACE_PERIOD`].
+    pub fn is_lagging(&self, now: Instant) -> bool {
+        self.ready.front().is_some_and(|(next, _)| now - next.message.read_at > LAG_GRACE_PERIOD)
     }
 
     /// Returns whether a delivery that is not repeated yet has a packet identifier.
@@ -150,7 +155,7 @@ impl<'a> Backlog<'a> {
                 for bytes in records {
                     let Some(repeat) = self.repeats.pop_front() else { break };
                     let InFlight { packet_id, qos, retain, subscription_ids, broker, .. } = repeat;
-                    match bytes.and_then(|bytes| self.read(&broker.into(), &bytes)) {
+                    match bytes.and_then(|bytes| self.read(&broker.into(), &bytes, true)) {
                         Some((message, _)) => self.ready.push_back((
                             Delivery { message, qos, retain, subscription_ids, source: Source::Repeated },
                             Some(packet_id),
@@ -169,7 +174,7 @@ impl<'a> Backlog<'a> {
             }
             Fetched::Page(mut listing, page) => {
                 for (_, bytes) in page.messages {
-                    let Some((message, qos)) = self.read(self.gateway.mqtt.home.name(), &bytes) else {
+                    let Some((message, qos)) = self.read(self.gateway.mqtt.home.name(), &bytes, false) else {
                         continue;
                     };
                     let (qos, subscription_ids) =
@@ -189,11 +194,14 @@ impl<'a> Backlog<'a> {
     }
 
     /// Returns the message of a record, and its QoS.
-    fn read(&self, broker: &Arc<str>, bytes: &[u8]) -> Option<(Arc<Message>, u8)> {
+    fn read(&self, broker: &Arc<str>, bytes: &[u8], is_repeat: bool) -> Option<(Arc<Message>, u8)> {
         let record = record_at(bytes, 0).ok()?;
         let topic = if record.topic == MQTT_JOURNAL_TOPIC { DEFAULT_TOPIC } else { record.topic };
         let envelope = Envelope::read(topic, record.properties);
-        Some((Message::read(self.gateway, broker, (&record, bytes), envelope.name, 1)?, envelope.qos))
+        Some((
+            Message::read(self.gateway, broker, (&record, bytes), (envelope.name, is_repeat), 1)?,
+            envelope.qos,
+        ))
     }
 }
 

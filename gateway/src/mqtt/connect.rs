@@ -53,11 +53,9 @@ pub struct Session<'a> {
     pub resumed: Option<SessionKey>,
 }
 
-/// What the gateway needs of a will, which the home group has.
+/// A will, which the home group also has.
 struct StoredWill {
-    name: String,
-    size: usize,
-    copy: Option<elsewhere::Copy>,
+    will: Will,
     _permit: Permit,
 }
 
@@ -86,18 +84,21 @@ impl Session<'_> {
         let report = |cause: Rejection| {
             self.report(&cause.reason.error(format_args!("its will is lost: {}", cause.message)))
         };
-        let is_allowed = |will: &&StoredWill| {
-            self.login
-                .authorize_mqtt_publish(&will.name, &self.client_id)
-                .map_err(|denied| report(denied.into()))
-                .is_ok()
+        let is_allowed = |will: &&Will| {
+            let allowed = self.login.authorize_mqtt_publish(&will.message.name, &self.client_id);
+            allowed.map_err(|denied| report(denied.into())).is_ok()
         };
-        let will = self.will.as_deref().filter(|_| publish_will).filter(is_allowed);
-        will.inspect(|will| throttle.on_sent(will.size));
-        if self.attachment.close(last_entries, will.is_some(), expiry_s).await.is_ok()
-            && let Some(copy) = will.and_then(|will| will.copy.clone())
-        {
-            elsewhere::store(&self.login.peer, vec![copy]).await.unwrap_or_else(report);
+        let will = self.will.as_ref().map(|stored| &stored.will).filter(|_| publish_will).filter(is_allowed);
+        will.inspect(|Will { message, .. }| throttle.on_sent(message.body.len() + message.properties.len()));
+        let is_closed = self.attachment.close(last_entries, will.is_some(), expiry_s).await.is_ok();
+        // A delayed will may never be published.
+        let is_immediate = |will: &&Will| will.delay_s.min(expiry_s.unwrap_or(self.expiry_s)) == 0;
+        if let Some(Will { message, .. }) = will.filter(|_| is_closed).filter(is_immediate) {
+            let peer = &self.login.peer;
+            let copy = async {
+                elsewhere::store(peer, Vec::from_iter(elsewhere::copy_of(peer, message).await?)).await
+            };
+            copy.await.unwrap_or_else(report);
         }
     }
 }
@@ -233,15 +234,22 @@ async fn open(
         will: will.map(Box::new),
         force: false,
     };
+    // Everything that can reject the client comes first, because attaching changes the session.
+    let will = request.will.as_deref().map(|will| keep_will(&login.peer, will)).transpose()?;
     let attachment = Attachment::new(gateway);
-    let is_resumed = attach(&attachment, &request).await?;
-    let will = match &request.will {
-        Some(will) => Some(Box::new(keep_will(&login.peer, will).await?)),
-        None => None,
+    let throttle = match login.admit() {
+        Ok(throttle) => throttle,
+        Err(error) if is_id_assigned => return Err(error.into()),
+        // A client at its quota of connections may replace its own.
+        Err(_) => {
+            take_over(&attachment, |force| Action::Vacate { key: key.clone(), force }).await?;
+            login.admit()?
+        }
     };
+    let attach = |force| Action::Connect { request: Box::new(mqtt::Connect { force, ..request.clone() }) };
+    let is_resumed = take_over(&attachment, attach).await? == Verdict::Connected { is_resumed: true };
     Ok(Session {
-        // After the takeover, so that a client at its quota of connections can replace its own.
-        throttle: login.admit()?,
+        throttle,
         keep_alive_timeout: Duration::from_millis(1500) * connect.keep_alive.into(),
         window: connect
             .properties
@@ -283,36 +291,29 @@ fn check(Connect { client_id, clean_start, properties, .. }: &Connect, is_v5: bo
     Ok(())
 }
 
-/// Attaches a connection, after the session's previous one has ended. Returns whether the session is resumed.
-async fn attach(attachment: &Attachment<'_>, request: &mqtt::Connect) -> Result<bool, Rejection> {
+/// Repeats an entry until the session's previous connection has ended. `action` is told when to force that.
+async fn take_over(
+    attachment: &Attachment<'_>,
+    action: impl Fn(bool) -> Action,
+) -> Result<Verdict, Rejection> {
     let (mut pause, mut force_at) = (TAKEOVER_PAUSE.0, None);
     loop {
-        let (mut round, force) = (Round::default(), force_at.is_some_and(|at| Instant::now() >= at));
-        attachment.push(
-            &mut round,
-            Action::Connect { request: Box::new(mqtt::Connect { force, ..request.clone() }) },
-        );
-        match attachment.write(round).await?.pop() {
-            Some(Verdict::Connected { is_resumed }) => return Ok(is_resumed),
-            Some(Verdict::Busy) => _ = force_at.get_or_insert_with(|| Instant::now() + TAKEOVER_TIME),
+        let mut round = Round::default();
+        attachment.push(&mut round, action(force_at.is_some_and(|at| Instant::now() >= at)));
+        match attachment.write(round).await?.pop().unwrap_or(Verdict::Fenced) {
+            Verdict::Busy => _ = force_at.get_or_insert_with(|| Instant::now() + TAKEOVER_TIME),
             // The gateway registers again.
-            Some(Verdict::LeaseExpired) => {}
-            other => {
-                return Err(other
-                    .and_then(|verdict| Rejection::check(verdict).err())
-                    .unwrap_or_else(Rejection::taken_over));
-            }
+            Verdict::LeaseExpired => {}
+            verdict => return Rejection::check(verdict),
         }
         sleep(pause).await;
         pause = TAKEOVER_PAUSE.1.min(2 * pause);
     }
 }
 
-async fn keep_will(peer: &Peer, Will { message, .. }: &Will) -> Result<StoredWill, Rejection> {
-    let (size, copy) =
-        (message.body.len() + message.properties.len(), elsewhere::copy_of(peer, message).await?);
-    let _permit = peer.bytes.try_acquire(message.name.len() + copy.as_ref().map_or(0, |_| size))?;
-    Ok(StoredWill { name: message.name.clone(), size, copy, _permit })
+fn keep_will(peer: &Peer, will: &Will) -> Result<Box<StoredWill>, Rejection> {
+    let _permit = peer.bytes.try_acquire(will.message.body.len() + will.message.properties.len())?;
+    Ok(Box::new(StoredWill { will: will.clone(), _permit }))
 }
 
 async fn resume(

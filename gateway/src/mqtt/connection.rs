@@ -32,6 +32,8 @@ use crate::peer::Peer;
 
 /// Reading from a client pauses while this many bytes of responses wait to be written.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
+/// How many more reads a lost connection gets.
+const LAST_READS: usize = 16;
 /// How often a persistent session records how far it has read.
 const POSITION_INTERVAL: Duration = Duration::from_secs(60);
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
@@ -149,7 +151,7 @@ impl<'a> Connection<'a> {
     /// Applies the packets already read, and then ends the connection, for the client and at the home group.
     async fn close(&mut self, end: End) {
         let session = self.session;
-        let (publish_will, expiry_s, mut rejection) = match end {
+        let (publish_will, expiry_s, mut rejection) = match self.read_rest(end) {
             End::Requested { publish_will, expiry_s } => (publish_will, expiry_s, None),
             End::Lost => (true, None, None),
             End::Rejected(rejection) => (true, None, Some(rejection)),
@@ -177,6 +179,20 @@ impl<'a> Connection<'a> {
             session.detach(last_entries, publish_will, expiry_s, &self.throttle).await;
         };
         tokio::join!(self.stream.close(), detach);
+    }
+
+    /// Handles what arrived before the connection was lost. A client that closes its socket with unread deliveries resets
+    /// it, and a write can notice that before its last packets and its DISCONNECT have been read.
+    fn read_rest(&mut self, end: End) -> End {
+        let End::Lost = end else { return end };
+        for _ in 0..LAST_READS {
+            match self.handle_packets() {
+                Err(end @ End::Requested { .. }) => return end,
+                Ok(true) if self.stream.read().is_ok() => {}
+                _ => break,
+            }
+        }
+        End::Lost
     }
 
     /// Processes pending input and output. Runs before a timeout or takeover is applied, so that the gateway's own
@@ -394,11 +410,9 @@ impl<'a> Connection<'a> {
             "no packet for {:?}",
             self.session.keep_alive_timeout
         );
-        ensure!(
-            self.stream.stalled_for() <= LAG_GRACE_PERIOD || !gateway.mqtt.is_memory_low(),
-            SLOW_SUBSCRIBER,
-            "{TOO_SLOW}"
-        );
+        let holds_memory =
+            self.stream.stalled_for() > LAG_GRACE_PERIOD || self.deliveries.backlog.is_lagging(now);
+        ensure!(!holds_memory || !gateway.mqtt.is_memory_low(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
         if self.subscriptions.outbox.enforce_limit(gateway.mqtt.backlog_limit(), now) {
             self.subscriptions.rewind();
         }

@@ -168,6 +168,7 @@ impl<'a> Deliveries<'a> {
             return false;
         }
         if let Some(until) = throttle.receive_paused_until() {
+            self.subscriptions.resume_if_drained();
             self.paused_until = Some(until).filter(|_| !outbox.is_empty() || !self.backlog.is_empty());
             return false;
         }

@@ -23,7 +23,6 @@ use crate::state::Gateway;
 /// Whether each topic is one of these. Unlike the cache of routes, it also remembers the names that are no topics.
 pub struct Topics(Cache<bool>);
 
-#[derive(Clone)]
 pub struct Copy {
     topic: String,
     name: String,

@@ -90,13 +90,7 @@ impl Encoder {
         if let Some(id) = accepted.assigned_id {
             push_property(&mut properties, ASSIGNED_CLIENT_ID, id.as_bytes());
         }
-        self.packet(
-            out,
-            CONNACK,
-            &[u8::from(accepted.is_resumed && !self.is_v3_1), 0],
-            &properties,
-            &[],
-        );
+        self.packet(out, CONNACK, &[u8::from(accepted.is_resumed && !self.is_v3_1), 0], &properties, &[]);
     }
 
     pub fn reject(self, out: &mut Vec<u8>, rejection: &Rejection) {

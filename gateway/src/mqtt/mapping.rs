@@ -184,8 +184,9 @@ pub struct Content {
 }
 
 impl Content {
-    /// Builds the content from stored properties, omitting those that would make the packet invalid.
-    pub fn new(name: &str, stored: &str, payload: Bytes) -> Content {
+    /// Builds the content from stored properties, omitting those that would make the packet invalid. A repeat also omits
+    /// control characters: some clients disconnect on them, and would otherwise get the same message forever.
+    pub fn new(name: &str, stored: &str, payload: Bytes, is_repeat: bool) -> Content {
         let (mut out, mut expires_ms, mut is_utf8) = (Vec::new(), None, false);
         let (mut kind, mut response, mut correlation, mut verbatim) = (None, None, None, None);
         for (name, value) in properties::entries(stored) {
@@ -206,8 +207,9 @@ impl Content {
         }
         if let Some((given_kind, pairs)) = &verbatim {
             out.clear();
-            kind = given_kind.as_deref().map(str::as_bytes);
-            for (name, value) in pairs {
+            let is_sent = |text: &str| !is_repeat || is_text(text);
+            kind = given_kind.as_deref().filter(|kind| is_sent(kind)).map(str::as_bytes);
+            for (name, value) in pairs.iter().filter(|(name, value)| is_sent(name) && is_sent(value)) {
                 push_property(&mut out, property::USER, name.as_bytes());
                 push_string(&mut out, value.as_bytes());
             }

@@ -78,7 +78,7 @@ impl Message {
         gateway: &Gateway,
         broker: &Arc<str>,
         (record, bytes): (&Record<'_>, &[u8]),
-        name: &str,
+        (name, is_repeat): (&str, bool),
         deliveries: usize,
     ) -> Option<Arc<Message>> {
         let location = Location { offset: record.physical_offset as u64, size: record.total_size as u32 };
@@ -88,7 +88,7 @@ impl Message {
             gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
             return None;
         };
-        let content = Content::new(name, record.properties, payload);
+        let content = Content::new(name, record.properties, payload, is_repeat);
         let _permit = gateway.mqtt.queued.force_acquire(content.size() + deliveries * size_of::<Delivery>());
         Some(Arc::new(Message {
             content,

@@ -263,7 +263,7 @@ impl Reader {
             let (bytes, rest) = records.split_at(record.total_size);
             deliveries +=
                 hub.deliver((pass, from), &record, gateway.mqtt.backlog_limit(), |envelope, count| {
-                    Message::read(gateway, &self.broker, (&record, bytes), envelope.name, count)
+                    Message::read(gateway, &self.broker, (&record, bytes), (envelope.name, false), count)
                 });
             records = rest;
         };

@@ -18,6 +18,7 @@ use protocol::json::JsonBody;
 use protocol::mqtt::names::{DEFAULT_TOPIC, FILTER_TYPE, has_root_wildcard, matches, split_share, topic_of};
 use protocol::mqtt::{Action, Share, Status, Subscription};
 use protocol::names::retry_topic;
+use protocol::pop;
 use protocol::requests::{DecodeExt, Fields, NoFields, POP_FROM_FIRST, PopMessage, PopMessageReply};
 use remoting::Response;
 use tokio::sync::watch;
@@ -29,7 +30,7 @@ use super::mapping::Envelope;
 use super::outbox::{Delivery, Message, Outbox, Source};
 use super::reader::CLOCK_SKEW_MS;
 use crate::Protocol;
-use crate::amqp::{InFlightGuard, Location, Outcome};
+use crate::in_flight::{InFlightGuard, Location, Outcome};
 use crate::state::Gateway;
 
 /// A pop cannot be cancelled. It must end before the home group has the consumer group deleted, or it would create the
@@ -260,7 +261,8 @@ impl Readers {
                 popped.acknowledge();
                 continue;
             }
-            match Message::read(&self.gateway, broker, (&record, bytes), envelope.name, 1) {
+            let is_repeat = receipt.handle.source != pop::Source::Topic;
+            match Message::read(&self.gateway, broker, (&record, bytes), (envelope.name, is_repeat), 1) {
                 _ if self.load.borrow().has_left => {}
                 Some(message) => self.outbox.push(Delivery {
                     message,

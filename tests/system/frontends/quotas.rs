@@ -9,7 +9,7 @@ use testkit::wait::asynchronous::until_within;
 use testkit::wait::{DEADLINE, until};
 
 use super::fixture::*;
-use crate::mqtt::client::message;
+use crate::mqtt::client::{Client, changed, message, persistent};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_delays_sends_before_it_rejects_them_and_follows_changed_quotas() {
@@ -79,6 +79,11 @@ fn mqtt_messages_wait_for_the_quota_while_pings_are_served() {
         fixture.mqtt.gateway.metric("gantry_user_connections", "shop") == Some(1.0)
     });
     assert_eq!(fixture.device("shop", "other").err(), Some(0x97));
+    let rejected = changed(persistent("other"), |c| {
+        (c.username, c.password) = (Some("shop".into()), Some(PASSWORD.into()))
+    });
+    assert_eq!(Client::open(fixture.mqtt.gateway.mqtt).request(rejected), ("CONNACK", 0x97));
+    assert!(!fixture.mqtt.gantry("mqtt sessions").contains("other"), "a rejected client leaves no session");
 
     shop.publish(message("t", [0; 1000]));
     shop.send(message("t/bank", "delayed"));

@@ -1,6 +1,8 @@
 //! Tests persistent sessions and QoS 2.
 
-use mqtt_proto::v5::{Disconnect, Packet, Puback, Pubcomp, Publish, Pubrec, Pubrel, Unsubscribe};
+use mqtt_proto::v5::{
+    Disconnect, Packet, Puback, Pubcomp, Publish, Pubrec, Pubrel, Unsubscribe, UserProperty,
+};
 use mqtt_proto::{Pid, QoS};
 use testkit::wait::until;
 use tests::connection::Connection;
@@ -160,4 +162,18 @@ fn qos_2_delivery_that_cannot_be_repeated_releases_its_packet_identifier() {
     let small = changed(persistent("reader"), |connect| connect.properties.max_packet_size = Some(500));
     let (mut second, _) = Client::resume(fixture.other.mqtt, small);
     assert_eq!(second.packet(), Some(Pubrel::new_success(id).into()));
+}
+
+#[test]
+fn a_repeated_delivery_omits_the_properties_on_which_some_clients_disconnect() {
+    let fixture = Fixture::start(&[]);
+    let mut device = Client::resume(fixture.gateway.mqtt, persistent("device")).0;
+    assert_eq!(device.subscribe("t", 1), 1);
+    let properties = [("a", "1\n2"), ("TTL", "5")]
+        .map(|(name, value)| UserProperty { name: name.into(), value: value.into() });
+    fixture
+        .client()
+        .publish(changed(message("t", ""), |m| m.properties.user_properties = properties.to_vec()));
+    assert_eq!(device.peek().properties.user_properties, properties);
+    assert_eq!(resumed(fixture.gateway.mqtt, "device").peek().properties.user_properties, properties[1..]);
 }

@@ -129,7 +129,6 @@ fn the_home_group_limits_sessions_and_retained_messages_but_accepts_what_frees_r
 fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
     let fixture = Fixture::start(&[]);
     let connected = |packet: &[u8]| [CONNECT_V3, packet].concat();
-    let accepted = b"\x20\x02\0\0";
     fixture.gantry("topic create u --permission Read");
     let cases: [(Vec<u8>, &[u8], &str); 5] = [
         (b"\x10\x0c\0\x04MQTT\x04\0\0\0\0\0".into(), b"\x20\x02\0\x02", "client_id"),

@@ -95,3 +95,15 @@ fn a_subscriber_gets_each_version_once_and_ends_at_the_last_while_names_change_b
     }
     assert_eq!(subscriber.request(Packet::Pingreq), ("PINGRESP", 0));
 }
+
+#[test]
+fn subscribers_that_leave_retained_messages_waiting_do_not_stop_the_others() {
+    let fixture = Fixture::start(&[("maxBufferedBytes", "2MiB"), ("mqttMaxInflight", "1")]);
+    let (mut publisher, mut quick) = (fixture.client(), fixture.subscriber("live"));
+    publisher.publish(retained("t/a", "never acknowledged"));
+    publisher.publish(retained("t/b", vec![0; 200 << 10]));
+    let mut stalled = [(); 6].map(|()| fixture.subscriber("t/#"));
+    stalled.iter_mut().for_each(|client| assert_eq!(client.peek().payload, "never acknowledged"));
+    publisher.publish(message("live", "x"));
+    assert_eq!(quick.line(), "live x");
+}

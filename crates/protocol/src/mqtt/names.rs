@@ -68,7 +68,7 @@ pub fn matches(filter: &str, name: &str) -> bool {
 
 /// Returns the text with which every name that a filter matches begins.
 pub fn literal_prefix(filter: &str) -> &str {
-    filter.find(['+', '#']).map_or(filter, |wildcard| &filter[..wildcard.saturating_sub(1)])
+    filter.split_once(['+', '#']).map_or(filter, |(before, _)| before.strip_suffix('/').unwrap_or(before))
 }
 
 #[cfg(test)]
@@ -90,6 +90,11 @@ mod tests {
             assert_eq!(found.join(" "), expected, "{name}");
             assert!(found.iter().all(|filter| name.starts_with(literal_prefix(filter))), "{name}");
         }
+    }
+
+    #[test]
+    fn an_invalid_filter_has_a_prefix_too() {
+        assert_eq!(literal_prefix("é#"), "é");
     }
 
     #[test]

@@ -82,6 +82,8 @@ crate::binary_types! {
         Advance { positions: Positions } = 10,
         /// The consumer group of an unused shared subscription has been deleted. Needs no connection.
         ForgetShare { group: String } = 11,
+        /// Ends the connection of a session as [`Action::Connect`] does, but attaches no other.
+        Vacate { key: SessionKey, force: bool } = 12,
     }
 
     /// The result of an entry.

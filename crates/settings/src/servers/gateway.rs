@@ -52,8 +52,8 @@ table! {
     amqpMaxLinks: Number(1..=65_536) = 1024, Restart;
     /// Maximum number of unacknowledged messages per consumer. At the limit, delivery to that consumer pauses.
     amqpMaxUnsettled: Number(1..=1_000_000) = 10_000, Restart;
-    /// Maximum size of the unacknowledged messages of an ordinary topic subscriber. At the limit, delivery to that
-    /// subscriber pauses.
+    /// Maximum size of the unacknowledged messages of an ordinary topic subscriber, and of a consumer's messages with a
+    /// `JMSXGroupID`. At the limit, delivery pauses.
     amqpMaxUnsettledBytes: Bytes(2 << 20..=1 << 30) = 16 << 20, Restart;
     /// Idle time after which an AMQP connection is closed. Clients send heartbeats.
     amqpIdleTimeoutMillis: Millis(1_000..=3_600_000) = 60_000, Restart;

@@ -10,20 +10,10 @@ use crate::amqp::error::{Error, ensure};
 use crate::amqp::frame;
 use crate::amqp::message::MAX_ADDED_ANNOTATIONS;
 use crate::amqp::value::{Value, code};
+use crate::in_flight::Outcome;
 
 /// A transfer frame without its payload is smaller than this.
 const TRANSFER_OVERHEAD: usize = 64;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
-    Accepted,
-    /// The application has not seen it.
-    Released,
-    /// Counts as an attempt.
-    Failed,
-    /// Must not be redelivered.
-    Rejected,
-}
 
 /// What the outcome "modified" requests besides a redelivery.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,9 +14,9 @@ use frontend::receipt::record_at;
 use tokio::sync::Notify;
 
 use super::{Demand, Message, hash};
-use crate::amqp::in_flight::Location;
 use crate::amqp::message::Stored;
 use crate::amqp::selector::Selector;
+use crate::in_flight::Location;
 
 /// How long buffered messages wait for a consumer before they are released to the broker.
 const LINGER: Duration = Duration::from_secs(1);

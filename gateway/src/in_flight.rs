@@ -14,11 +14,22 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 use tracing::debug;
 
-use super::endpoint::Outcome;
 use crate::state::Gateway;
 
 /// The amount charged to `maxBufferedBytes` for each in-flight message.
 const BYTES: usize = 1024;
+
+/// What a consumer has done with a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    Accepted,
+    /// The application has not seen it.
+    Released,
+    /// Counts as an attempt.
+    Failed,
+    /// Must not be redelivered.
+    Rejected,
+}
 
 /// Renews a popped message's invisible time. Dropping it releases the message.
 pub struct InFlightGuard {
@@ -53,7 +64,7 @@ impl InFlightGuard {
         location: Location,
     ) -> InFlightGuard {
         let (settlement, mut decided) = oneshot::channel::<Settlement>();
-        let (shared, gateway, permit) = (&gateway.amqp, gateway.clone(), bytes.force_acquire(BYTES));
+        let (shared, gateway, permit) = (gateway, gateway.clone(), bytes.force_acquire(BYTES));
         let task = shared.spawn(async move {
             let time = gateway.config.amqp_invisible_time;
             let (outcome, failures) = loop {
@@ -65,7 +76,7 @@ impl InFlightGuard {
                 }
             };
             if let Err(error) = Box::pin(report_outcome(&gateway, &in_flight, outcome, failures)).await {
-                gateway.amqp.unconfirmed.fetch_add(1, Relaxed);
+                gateway.unconfirmed.fetch_add(1, Relaxed);
                 debug!(
                     group = in_flight.group,
                     ?outcome,
