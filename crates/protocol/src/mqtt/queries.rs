@@ -151,8 +151,9 @@ crate::binary_types! {
     }
 }
 
-/// The body of MQTT_FETCH (19064). Responds with an `Option<Box<[u8]>>`: the record, unless it has been deleted.
-pub type Fetch = Location;
+/// The body of MQTT_FETCH (19064). Responds with a `Vec<Option<Box<[u8]>>>`: the records at the first of these
+/// locations, at least one. `None` stands for a record that has been deleted.
+pub type Fetch = Vec<Location>;
 /// The body of MQTT_GET_SESSION (19065). Responds with an `Option<SessionState>`.
 pub type GetSession = SessionKey;
 /// The response to MQTT_BACKLOG (19069), whose body is a broker name as a `String`: for each topic that stored
