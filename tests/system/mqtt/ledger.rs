@@ -21,7 +21,7 @@ use tests::cluster::Cluster;
 use tests::gateway::Gateway;
 
 use self::client::{LedgerClient, Role};
-use self::record::{END, Kind, Ledger, Phase, Record};
+use self::record::{END, Fate, Kind, Ledger, Phase, Record};
 use crate::mqtt::client::{Client, at_qos_2, message, persistent};
 use crate::mqtt::fixture::{Fixture, Pair};
 
@@ -120,6 +120,9 @@ impl Load {
     /// Stops publishing, waits for all deliveries, and checks them.
     fn finish(self, fixture: &Pair) -> audit::Report {
         let ledger = &self.ledger;
+        until("an applied DISCONNECT", || {
+            ledger.records().any(|record| record.connections.contains(&Fate::DisconnectApplied))
+        });
         ledger.set_phase(Phase::Draining);
         self.wait_for_all("the last acknowledgements", |_, record| record.is_drained);
         let connections = Vec::from_iter(ledger.records().map(|record| record.connections.len()));

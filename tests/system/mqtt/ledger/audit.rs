@@ -46,6 +46,8 @@ pub fn check_arrival(records: &[Record], produced: usize) -> Result<(), String> 
 /// subscriber has got after it.
 pub fn check(records: &[Record], connections: &[usize], produced: usize, retained: &[Publish]) -> Report {
     let (mut report, last) = (Report::default(), last_retained(records));
+    let idle = records.iter().flat_map(|record| &record.received).filter(|arrival| arrival.from == "idle");
+    let idle = BTreeSet::from_iter(idle.map(|will| will.connection));
     let mut note = |id: &str, problems: Vec<String>| {
         report.violations.extend(problems.into_iter().map(|problem| format!("at {id}: {problem}")))
     };
@@ -60,9 +62,14 @@ pub fn check(records: &[Record], connections: &[usize], produced: usize, retaine
         let acknowledged =
             Vec::from_iter(from("producer").into_iter().filter(|arrival| arrival.number < produced));
         note(subscriber.id, check_messages(&acknowledged, 0..produced));
-        let idle = from("idle");
-        let repeated = idle.windows(2).filter(|pair| pair[0].connection >= pair[1].connection);
-        note(subscriber.id, repeated.map(|pair| format!("a second will: {:?}", pair[1])).collect());
+        let wills = Vec::from_iter(from("idle").iter().map(|will| will.connection));
+        note(
+            subscriber.id,
+            Vec::from_iter(
+                (!wills.iter().eq(&idle))
+                    .then(|| format!("the idle clients' wills are {wills:?}, not {idle:?}")),
+            ),
+        );
         note(subscriber.id, check_last_values(subscriber.received.iter(), &last));
     }
     for sender in records {
@@ -70,9 +77,6 @@ pub fn check(records: &[Record], connections: &[usize], produced: usize, retaine
     }
     let retained = Vec::from_iter(retained.iter().map(|message| Arrival::read(message, 0, Duration::ZERO)));
     note("a new subscriber", check_last_values(retained.iter().filter(|arrival| arrival.retain), &last));
-    if !records.iter().any(|record| record.connections.contains(&Fate::DisconnectApplied)) {
-        report.violations.push("no DISCONNECT was applied".to_owned());
-    }
     Report { summary: summary(records, produced), ..report }
 }
 

@@ -85,6 +85,7 @@ pub struct Arrival {
     pub retain: bool,
     /// The receiver's connection.
     pub received_on: usize,
+    #[expect(dead_code, reason = "a violation prints it, for comparison with the times of the faults")]
     pub at: Duration,
 }
 
