@@ -13,6 +13,15 @@ fn with_proxy(fields: &str) -> String {
     manifest(1).replace("brokers:", &format!("proxy: {{ {fields} }}, brokers:"))
 }
 
+/// An MQTT client can connect only if a broker group stores its session.
+fn with_gateway(groups: u32) -> String {
+    let fields = format!(
+        "gateway: {{ enabled: true, replicas: 1 }}, \
+         brokers: {{ groups: {groups}, replicasPerGroup: 1, config: {{ mappedFileSizeCommitLog: 8MiB }},"
+    );
+    manifest(1).replace("brokers: { groups: 0,", &fields)
+}
+
 /// Returns whether a link starts a session.
 fn logs_in(link: &str) -> bool {
     let (address, path) = link.strip_prefix("http://").unwrap().split_once('/').unwrap();
@@ -78,8 +87,7 @@ fn proxy_and_console_move_when_their_ports_are_taken() {
 
 #[test]
 fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
-    let text = with_proxy("enabled: true, replicas: 1")
-        .replace("brokers:", "gateway: { enabled: true, replicas: 1 }, brokers:");
+    let text = with_gateway(1).replace("brokers:", "proxy: { enabled: true, replicas: 1 }, brokers:");
     let place = ClusterDir::new(&text);
     let _taken = [1883, 5671, 5672].map(|port| TcpListener::bind(("127.0.0.1", port + place.offset)));
     let mut up = Up::start(place.command());
@@ -158,4 +166,15 @@ fn frontends_work_with_required_tls_and_viewers_log_in_as_users() {
     let interval = std::time::Duration::from_secs(1);
     poll("the super user to log in", DEADLINE, interval, || log_in("user=admin&password=open-sesame-1234"));
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
+fn cluster_that_lost_its_state_file_is_ready_only_with_its_gateway() {
+    let place = ClusterDir::new(&with_gateway(2));
+    for _ in 0..2 {
+        let mut up = Up::start(place.command());
+        TcpStream::connect(up.event("cluster_ready")["mqtt"].as_str().unwrap()).unwrap();
+        assert!(up.stop(Signal::TERM).0.success());
+        std::fs::remove_file(place.data().join("dev-cluster.json")).unwrap();
+    }
 }

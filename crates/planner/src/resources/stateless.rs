@@ -46,8 +46,10 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         // New gateways wait for their home group. Running ones continue.
         let is_running = child(desired, Kind::Deployment, &desired.names.stateless(spec.role))
             .is_some_and(|observed| observed.json["spec"]["replicas"] != 0);
-        let lacks_home =
-            spec.role == Stateless::Gateway && mqtt_home::is_needed(desired) && topology.mqtt_home.is_none();
+        let lacks_home = spec.role == Stateless::Gateway
+            && mqtt_home::is_needed(desired)
+            && topology.mqtt_home.is_none()
+            && !topology.groups.is_empty();
         let replicas = if lacks_home && !is_running { 0 } else { replicas(desired, &spec) };
         objects.append(&mut workload.mounted);
         objects.push(service_of(desired, &spec));
