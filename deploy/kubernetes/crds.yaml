@@ -655,7 +655,7 @@ spec:
                       - Deny
                       type: string
                     resource:
-                      description: "`Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; or `*` alone."
+                      description: "`Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; `Mqtt:` followed by a topic filter, whose levels may be `{user}` or `{clientId}`; or `*` alone."
                       maxLength: 300
                       minLength: 1
                       type: string
@@ -3582,6 +3582,12 @@ spec:
                     description: The number of replicas in all broker groups.
                     format: int32
                     type: integer
+                  mqttHomeGroup:
+                    description: >-
+                      The broker group that stores MQTT sessions and retained messages. It cannot be
+                      removed while the gateway is enabled.
+                    maxLength: 1024
+                    type: string
                   nextGroupIndex:
                     default: 0
                     description: The index of the next new broker group; indexes are never reused.

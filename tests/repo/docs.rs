@@ -220,6 +220,7 @@ fn registered_metrics() -> BTreeSet<String> {
         "broker/src/lite/metrics.rs",
         "broker/src/metrics.rs",
         "broker/src/metrics/consumer_lag.rs",
+        "broker/src/mqtt/metrics.rs",
         "controller/src/metrics.rs",
         "crates/daemon/src/access.rs",
         "crates/daemon/src/access/usage.rs",

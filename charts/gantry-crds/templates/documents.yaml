@@ -641,7 +641,7 @@ spec:
                       - Deny
                       type: string
                     resource:
-                      description: "`Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; or `*` alone."
+                      description: "`Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; `Mqtt:` followed by a topic filter, whose levels may be `{user}` or `{clientId}`; or `*` alone."
                       maxLength: 300
                       minLength: 1
                       type: string

@@ -2721,6 +2721,12 @@ spec:
                     description: The number of replicas in all broker groups.
                     format: int32
                     type: integer
+                  mqttHomeGroup:
+                    description: >-
+                      The broker group that stores MQTT sessions and retained messages. It cannot be
+                      removed while the gateway is enabled.
+                    maxLength: 1024
+                    type: string
                   nextGroupIndex:
                     default: 0
                     description: The index of the next new broker group; indexes are never reused.
