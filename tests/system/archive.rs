@@ -11,6 +11,7 @@
 //! was true at each time.
 
 mod history;
+mod mqtt;
 mod outages;
 mod promotions;
 mod replicas;

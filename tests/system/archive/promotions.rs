@@ -12,12 +12,14 @@ use tests::ledger::{self, messages, pull};
 use tests::replica::assert_identical;
 use tests::server::Server;
 
+use crate::archive::mqtt::gateway_of;
 use crate::archive::site::Site;
 use crate::archive::storage::Storage;
 use crate::failover::TOPIC;
 use crate::failover::group::Setup;
 use crate::failover::state::succeed;
 use crate::failover::traffic::Traffic;
+use crate::mqtt::client::{Client, message, persistent};
 
 #[test]
 fn a_displaced_site_keeps_its_messages_until_it_rejoins_and_consumers_skip_nothing() {
@@ -26,8 +28,16 @@ fn a_displaced_site_keeps_its_messages_until_it_rejoins_and_consumers_skip_nothi
     let mut offset = 0;
     send(east, 0..20);
     assert_eq!(consume(east, &mut offset, 20), Vec::from_iter(0..20));
+    let old_gateway = gateway_of(east);
+    let mut device = Client::resume(old_gateway.mqtt, persistent("device")).0;
+    assert_eq!(device.subscribe("in/+", 1), 1);
+    device.disconnect();
+    let mut publisher = Client::connect(old_gateway.mqtt, |_| {});
+    publisher.publish(message("in/a", "archived"));
     east.wait_archived();
     east.link().cut();
+    publisher.publish(message("in/b", "stranded"));
+    old_gateway.kill();
     send(east, 20..50);
     assert_eq!(consume(east, &mut offset, 30), Vec::from_iter(20..50));
 
@@ -56,16 +66,21 @@ fn a_displaced_site_keeps_its_messages_until_it_rejoins_and_consumers_skip_nothi
     east.wait_reason(ArchiveReason::Standby);
 
     // Both replicas have saved the messages, and the command runs twice.
-    for _ in 0..2 {
-        output(Command::new(gantry()).args([
-            "restore",
-            "topic",
-            TOPIC,
-            "--stranded",
-            "-n",
-            &west.group.names.addr(),
-        ]));
+    let restore = |arguments: &[&str]| {
+        let mut command = Command::new(gantry());
+        command.args(["restore", "topic", "-n", &west.group.names.addr()]).args(arguments);
+        command
+    };
+    for topic in [TOPIC, TOPIC, "MQTT"] {
+        output(&mut restore(&[topic, "--stranded"]));
     }
+    let new_gateway = gateway_of(west);
+    let mut device = Client::resume(new_gateway.mqtt, persistent("device")).0;
+    assert_eq!([device.line(), device.line()], ["in/a archived", "in/b stranded"]);
+    new_gateway.kill();
+    output(Command::new(gantry()).args(["topic", "delete", "MQTT", "--yes", "-n", &west.group.names.addr()]));
+    let rejected = restore(&["MQTT"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&rejected.stderr).contains("cannot be replaced"), "{rejected:?}");
     send(west, 200..201);
     assert_eq!(consume(west, &mut offset, 31), Vec::from_iter((20..50).chain([200])));
 

@@ -1,6 +1,7 @@
 //! The storage of a test's archive: a directory or an S3 server, with or without encryption.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
@@ -43,6 +44,15 @@ impl Storage {
         self
     }
 
+    pub fn url(&self) -> &str {
+        &self.location.url
+    }
+
+    /// Returns where a [`Storage::directory`] has its objects.
+    pub fn path(&self) -> PathBuf {
+        self.dir.path().join("archive")
+    }
+
     /// Returns a link to the S3 server that can be cut.
     pub fn link(&self) -> Option<Relay> {
         let relay =
@@ -77,8 +87,12 @@ impl Storage {
 
     /// Returns the result of the journal.
     pub fn state(&self) -> Arc<State> {
+        self.state_of(NAME)
+    }
+
+    pub fn state_of(&self, group: &str) -> Arc<State> {
         block_on(async {
-            Journal::load(self.location.open().unwrap().group(NAME)).await.unwrap().state().clone()
+            Journal::load(self.location.open().unwrap().group(group)).await.unwrap().state().clone()
         })
     }
 
