@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use manifest::config_keys::{BROKER_KEYS, NAME_SERVER_KEYS};
+use manifest::config_keys::{BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS};
 use serde_json::Value;
 use tests::command::program;
 
@@ -27,7 +27,9 @@ pub fn current() -> BTreeSet<String> {
     }
     // These duplicate the manifest fields.
     names.retain(|word| !word.starts_with("value gantry-cluster spec."));
-    for (who, keys) in [("broker", &BROKER_KEYS), ("name server", &NAME_SERVER_KEYS)] {
+    for (who, keys) in
+        [("broker", &BROKER_KEYS), ("name server", &NAME_SERVER_KEYS), ("gateway", &GATEWAY_KEYS)]
+    {
         let settable = keys.iter().filter(|key| key.class.form().is_some());
         names.extend(settable.map(|key| format!("setting {who} {}", key.name)));
     }

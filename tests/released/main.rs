@@ -19,6 +19,10 @@ mod archives;
 mod data;
 mod elections;
 mod interface;
+mod mqtt;
+#[allow(dead_code, reason = "the system tests use the rest")]
+#[path = "../system/mqtt/client.rs"]
+mod mqtt_client;
 mod scheduled;
 
 use std::collections::BTreeSet;
