@@ -172,6 +172,11 @@ impl<M> Endpoint<M> {
         Ok(())
     }
 
+    /// Returns the channel of a link's session.
+    pub fn channel_of(&self, id: LinkId) -> Option<u16> {
+        self.links.get(&id).map(|link| link.channel)
+    }
+
     /// Accepts a link. `found` is the address of a subscription that the peer has looked up, or of a temporary
     /// destination.
     pub fn attach(&mut self, id: LinkId, found: Option<&str>) {

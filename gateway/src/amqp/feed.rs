@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicU32;
 use std::time::Instant;
 
 use frontend::budget::Permit;
+use frontend::receipt::record_at;
 use parking_lot::Mutex;
 use protocol::message::Record;
 use protocol::properties::{self, names};
@@ -20,7 +21,7 @@ use tokio::sync::{Notify, watch};
 use super::selector::Selector;
 use super::terminus::Subscription;
 use crate::in_flight::{InFlightGuard, Location};
-use dispatch::State;
+use dispatch::{Claim, State};
 
 /// Retry limit of a subscription without a consumer group. Equals a consumer group's default.
 const DEFAULT_MAX_RETRIES: u32 = 18;
@@ -67,7 +68,7 @@ pub struct Message {
     /// Sequence number in the feed.
     number: u64,
     /// The inbox that has the message. The message group stays with that inbox while any of its messages has a claim.
-    claim: Option<Arc<u64>>,
+    claim: Option<Arc<Claim>>,
     /// The inboxes whose selectors do not match.
     unselected_by: Vec<u64>,
 }
@@ -80,7 +81,6 @@ pub struct FeedReceiver {
 
 impl Message {
     pub fn new(record: &Record<'_>, copy: Vec<u8>, bytes: Permit, guard: Option<InFlightGuard>) -> Message {
-        let property = |name| properties::get(record.properties, name);
         Message {
             record: copy,
             bytes,
@@ -89,8 +89,8 @@ impl Message {
             failures: 0,
             retry_at: None,
             annotations: None,
-            group: property(names::SHARDING_KEY).map(hash),
-            id: hash((property(names::UNIQ_KEY), record.born_timestamp, record.body_crc)),
+            group: properties::get(record.properties, names::SHARDING_KEY).map(hash),
+            id: id_of(record),
             number: 0,
             claim: None,
             unselected_by: Vec::new(),
@@ -121,6 +121,11 @@ impl Feed {
         self.state.lock().inboxes.len()
     }
 
+    /// Returns whether a consumer has unsettled messages of a message group.
+    pub fn has_claims(&self) -> bool {
+        self.state.lock().has_claims()
+    }
+
     /// Returns the number of a new reader.
     pub fn add_reader(&self) -> usize {
         let mut state = self.state.lock();
@@ -148,8 +153,13 @@ impl Feed {
     /// Restores the record of a message. Without one, the message goes back to the broker.
     pub fn on_reloaded(&self, number: u64, record: Option<(Vec<u8>, Permit)>) {
         self.change(|state| match (state.ready.get_mut(&number), record) {
-            (Some(message), Some(record)) => (message.record, message.bytes) = record,
-            (Some(message), None) if message.record.is_empty() => _ = state.ready.remove(&number),
+            // After a master has lost the end of its log, another record can be at that offset.
+            (Some(message), Some(record))
+                if record_at(&record.0, 0).is_ok_and(|read| id_of(&read) == message.id) =>
+            {
+                (message.record, message.bytes) = record
+            }
+            (Some(message), _) if message.record.is_empty() => _ = state.ready.remove(&number),
             _ => {}
         });
     }
@@ -195,6 +205,11 @@ impl Feed {
 }
 
 impl FeedReceiver {
+    /// Names the consumer's session by any value that is unique in this gateway.
+    pub fn set_session(&self, session: impl Hash) {
+        self.feed.state.lock().inboxes.entry(self.id).and_modify(|inbox| inbox.session = Some(hash(session)));
+    }
+
     /// Sets how many messages the consumer currently accepts. Any excess in its inbox goes to other consumers. Returns
     /// when to call this again, because a failed message is due.
     pub fn set_demand(&self, messages: usize) -> Option<Instant> {
@@ -221,6 +236,10 @@ impl Drop for FeedReceiver {
             state.inboxes.remove(&self.id);
         });
     }
+}
+
+fn id_of(record: &Record<'_>) -> u64 {
+    hash((properties::get(record.properties, names::UNIQ_KEY), record.born_timestamp, record.body_crc))
 }
 
 fn hash(value: impl Hash) -> u64 {

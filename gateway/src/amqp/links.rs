@@ -207,6 +207,9 @@ impl Links {
                     Role::Consumer(consumer) => consumer.receiver.feed.subscription.tag.clone(),
                     _ => None,
                 };
+                if let Role::Consumer(consumer) = &role {
+                    consumer.receiver.set_session((Arc::as_ptr(&self.wake), self.endpoint.channel_of(id)));
+                }
                 self.endpoint.attach(id, found.as_deref());
                 self.roles.insert(id, role);
             }

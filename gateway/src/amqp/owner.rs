@@ -228,6 +228,17 @@ impl Owner {
             }
             return;
         }
+        // A broker group that lacks a durable subscription could later be the only one to respond, and it would be
+        // created again there, after its messages. So the feed stays until all broker groups have it.
+        if kind.is_durable()
+            && let Ok(route) = self.gateway.cluster.topic(topic).await
+            && route.readable().any(|broker| !running.missing_queues(&route, broker).is_empty())
+        {
+            running.last_used = Instant::now();
+            let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
+            // Failures are retried on the next tick.
+            let _ = running.start_readers(&self.gateway, &group, &route, false).await;
+        }
         let is_expired =
             matches!(kind, Kind::Private | Kind::Shared) || running.last_used.elapsed() >= FEED_RETENTION;
         if *kind != Kind::Queue {

@@ -87,7 +87,16 @@ impl Reader {
                 Ok(false) => wanted.probe,
                 // Consumers do not wait for an unavailable broker, and it is not fetched from until it responds again.
                 Err(error) => {
-                    lost_responses += u64::from(error.code == Code::ProxyTimeout);
+                    if error.code == Code::ProxyTimeout && feed.has_claims() {
+                        // A new name would be locked out by the messages that the old one holds. So the name stays, and
+                        // the messages of a lost response expire before later ones are fetched.
+                        feed.on_empty(number, u64::MAX);
+                        let expiry = Instant::now() + self.gateway.config.amqp_invisible_time;
+                        while feed.has_claims() && !demand.borrow().is_closed && Instant::now() < expiry {
+                            sleep(RETRY_DELAY).await;
+                        }
+                    }
+                    lost_responses += u64::from(error.code == Code::ProxyTimeout && !feed.has_claims());
                     self.pause(&error).await;
                     u64::MAX
                 }

@@ -46,14 +46,23 @@ pub struct State {
     /// Ids of the inboxes with free capacity, longest waiting first.
     waiting_inboxes: VecDeque<u64>,
     /// The claim on each message group; see [`Message::claim`].
-    claims: HashMap<u64, Weak<u64>>,
+    claims: HashMap<u64, Weak<Claim>>,
     /// Since when no consumer has taken a message from `ready`.
     idle_since: Option<Instant>,
     refused_released_at: Option<Instant>,
     last_number: u64,
 }
 
+/// The consumer that a message group stays with.
+pub struct Claim {
+    inbox: u64,
+    /// The session's next consumer inherits the claim. `JmsTemplate` opens one for each receive of a transaction.
+    session: Option<u64>,
+}
+
 pub struct Inbox {
+    /// Identifies the consumer's AMQP session.
+    pub session: Option<u64>,
     pub messages: BTreeMap<u64, Message>,
     /// How many more messages the consumer accepts.
     free_capacity: usize,
@@ -65,9 +74,10 @@ pub struct Inbox {
 
 impl State {
     pub fn add_inbox(&mut self, wake: Arc<Notify>, selector: Selector) -> u64 {
-        let (messages, refused) = Default::default();
+        let (session, messages, refused) = Default::default();
         self.last_number += 1;
-        self.inboxes.insert(self.last_number, Inbox { messages, free_capacity: 0, selector, refused, wake });
+        self.inboxes
+            .insert(self.last_number, Inbox { session, messages, free_capacity: 0, selector, refused, wake });
         self.last_number
     }
 
@@ -115,6 +125,10 @@ impl State {
             .collect()
     }
 
+    pub fn has_claims(&self) -> bool {
+        self.claims.values().any(|claim| claim.strong_count() > 0)
+    }
+
     pub fn wake_all(&self) {
         self.inboxes.values().for_each(|inbox| inbox.wake.notify_one());
     }
@@ -146,7 +160,9 @@ impl State {
                 }
                 Some(position) => self.assign(number, position),
                 None => {
-                    skipped_groups.extend(group);
+                    // A selector may pick a later message of a message group.
+                    let is_unselected = !self.ready[&number].unselected_by.is_empty();
+                    skipped_groups.extend(group.filter(|_| must_wait || !is_unselected));
                     (skipped, skipped_bytes) = (skipped + 1, skipped_bytes + size);
                 }
             }
@@ -163,6 +179,9 @@ impl State {
     pub fn release_idle(&mut self, now: Instant) {
         self.claims.retain(|_, claim| claim.strong_count() > 0);
         self.release_refused(now);
+        let is_expired =
+            |record: &[u8]| record_at(record, 0).is_ok_and(|record| Stored::new(record).is_expired(now_ms()));
+        self.ready.retain(|_, message| message.unselected_by.is_empty() || !is_expired(&message.record));
         let is_awaited = self.inboxes.len() == 1 && self.ready.values().any(|message| message.failures > 0);
         let linger = if is_awaited { LINGER_AFTER_FAILURE } else { LINGER };
         if self.ready.is_empty() || self.ready.values().any(|message| message.retry_at > Some(now)) {
@@ -199,7 +218,11 @@ impl State {
         let group = message.group;
         let owner = group.and_then(|group| self.claims.get(&group)?.upgrade());
         let mut willing = self.waiting_inboxes.iter().enumerate().filter(|(_, id)| {
-            owner.as_deref().is_none_or(|owner| owner == *id) && accepts(inboxes, **id, message)
+            let is_own = |claim: &Claim| match inboxes.contains_key(&claim.inbox) {
+                true => claim.inbox == **id,
+                false => claim.session.is_some() && claim.session == inboxes[*id].session,
+            };
+            owner.as_deref().is_none_or(is_own) && accepts(inboxes, **id, message)
         });
         let chosen = match group {
             // Rendezvous hashing returns a group to the same consumer without remembering it.
@@ -215,7 +238,8 @@ impl State {
         let mut message = self.ready.remove(&number).expect("the message was taken from these");
         message.claim = message.group.map(|group| {
             let known = self.claims.entry(group).or_default();
-            let claim = known.upgrade().unwrap_or_else(|| Arc::new(id));
+            let claim =
+                known.upgrade().unwrap_or_else(|| Arc::new(Claim { inbox: id, session: inbox.session }));
             *known = Arc::downgrade(&claim);
             claim
         });

@@ -87,6 +87,19 @@ fn a_group_moves_to_another_consumer_only_when_its_delivered_messages_are_settle
 }
 
 #[test]
+fn the_next_consumer_of_a_session_continues_the_group_of_a_closed_one() {
+    let (now, (mut state, [first, second, stranger])) = (Instant::now(), state_of(0, "AB"));
+    [first, second].iter().for_each(|id| state.inboxes.get_mut(id).unwrap().session = Some(1));
+    state.set_capacity(first, 1);
+    let _uncommitted = take(&mut state, first, now);
+    state.set_capacity(stranger, 1);
+    state.set_capacity(second, 1);
+    assert_eq!(names(&take(&mut state, second, now)), "");
+    state.inboxes.remove(&first);
+    assert_eq!(names(&take(&mut state, second, now)), "B");
+}
+
+#[test]
 fn fetching_pauses_when_too_many_messages_wait_for_a_busy_consumer() {
     let (now, (mut state, [_, _])) = (Instant::now(), state_of(1, &"A".repeat(MAX_SKIPPED)));
     state.dispatch(now);
