@@ -157,5 +157,6 @@ pub type Fetch = Vec<Location>;
 /// The body of MQTT_GET_SESSION (19065). Responds with an `Option<SessionState>`.
 pub type GetSession = SessionKey;
 /// The response to MQTT_BACKLOG (19069), whose body is a broker name as a `String`: for each topic that stored
-/// subscriptions name, the place in that broker group from which the slowest of their sessions will read.
+/// subscriptions name, the place in that broker group from which the slowest of their sessions will read. A shared
+/// subscription is listed as `TOPIC@GROUP`, with the time of its creation.
 pub type Backlog = Vec<(String, ReadFrom)>;

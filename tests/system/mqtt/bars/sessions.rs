@@ -116,6 +116,7 @@ fn create_sessions(port: u16, count: usize, message: impl Fn(usize) -> Option<Pu
 
 /// Prints the memory of a master that has `count` offline sessions and retained messages. Returns the peak of its
 /// resident memory in MiB, which includes its code and the tail cache.
+/// Returns the peak in MiB without the tail cache, which any traffic fills and which has a limit of its own.
 fn report_memory(name: &str, master: &Server, count: usize) -> u64 {
     until("all sessions and retained messages", || {
         ["gantry_mqtt_sessions", "gantry_mqtt_retained_messages"].map(|name| master.metric(name, ""))
@@ -124,9 +125,10 @@ fn report_memory(name: &str, master: &Server, count: usize) -> u64 {
     let process = master.process().unwrap();
     let [peak, resident, anonymous] =
         [process.peak(), process.resident(), process.anonymous()].map(|bytes| bytes >> 20);
+    let cached = master.metric("gantry_broker_tail_cache_bytes", "").unwrap() as u64 >> 20;
     println!(
         "{name} with {count} sessions and {count} retained messages: {peak} MiB resident at the peak, {resident} MiB \
-         now, {anonymous} MiB without files"
+         now, {anonymous} MiB without files, {cached} MiB in the tail cache"
     );
-    peak.max(resident)
+    peak.max(resident) - cached
 }
