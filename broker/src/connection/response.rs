@@ -173,15 +173,32 @@ pub(crate) fn apply_ack_outcome(
         let remark = format!("done, but {warning}; repeat the request to be sure");
         match code {
             // A successful recall must guarantee that no later master delivers the message. What MQTT clients are
-            // told must be as safe as a message. Only tools send MQTT_DELETE.
+            // told must be as safe as a message. Only tools and the operator send the two exceptions.
             ResponseCode::FLUSH_SLAVE_TIMEOUT
                 if slaves_are_missing
                     && request != RequestCode::RECALL_MESSAGE
-                    && (!request.is_mqtt_request() || request == RequestCode::MQTT_DELETE) =>
+                    && (!request.is_mqtt_request()
+                        || matches!(request, RequestCode::MQTT_DELETE | RequestCode::MQTT_BACKLOG)) =>
             {
                 reply.remark = Some(remark)
             }
             code => reply.set_error(code, remark),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_slaves_fail_the_mqtt_requests_of_gateways_but_not_those_of_tools_and_drains() {
+        let succeeds = |request| {
+            let mut reply = Reply::with_body(Vec::new());
+            apply_ack_outcome(request, &mut reply, ResponseCode::FLUSH_SLAVE_TIMEOUT, true);
+            reply.code == ResponseCode::SUCCESS
+        };
+        assert_eq!([RequestCode::MQTT_WRITE, RequestCode::MQTT_GET_SESSION].map(succeeds), [false; 2]);
+        assert_eq!([RequestCode::MQTT_DELETE, RequestCode::MQTT_BACKLOG].map(succeeds), [true; 2]);
     }
 }

@@ -40,7 +40,9 @@ pub(super) async fn add_readers(
                 snapshot.groups.insert(share.to_owned());
                 snapshot.add_reader(topic, share);
             }
-            None => positions.push((topic, from)),
+            // A read for any other topic would scan the whole log and find nothing.
+            None if snapshot.topics.contains_key(&topic) => positions.push((topic, from)),
+            None => {}
         }
     }
     let unread = try_join_limited(positions.iter().map(|(topic, from)| unread(master, topic, *from))).await?;
