@@ -162,9 +162,10 @@ impl<'a> Desired<'a> {
     /// with older brokers, so that upgrade reaches them last. It may wait for a maintenance window.
     pub(crate) fn version_of(&self, component: &str) -> &str {
         let wanted = &self.effective.version;
-        let must_wait = |running: &&String| {
-            component == Stateless::Gateway.as_str() && has_mqtt_state(wanted) && !has_mqtt_state(running)
-        };
+        // An image that the manifest names is deployed at once, and needs the settings of the new version.
+        let can_wait =
+            component == Stateless::Gateway.as_str() && self.spec().image.overrides.gateway.is_none();
+        let must_wait = |running: &&String| can_wait && has_mqtt_state(wanted) && !has_mqtt_state(running);
         self.observed.cluster.status.version.as_ref().filter(must_wait).unwrap_or(wanted)
     }
 

@@ -443,6 +443,8 @@ pub struct ExclusiveMetadata {
 
 /// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.
 pub const MQTT_SESSIONS: &str = "MQTT sessions";
+/// The name of an [`IdleGroup`] starts with this if it is a shared MQTT subscription.
+pub(crate) const MQTT_SHARE_PREFIX: &str = "mqtt-share-";
 
 /// A consumer group that has unread messages but no consumers.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
 
-use crate::observed::{IdleGroup, MQTT_SESSIONS, Observation, ObservedDrain};
+use crate::observed::{IdleGroup, MQTT_SESSIONS, MQTT_SHARE_PREFIX, Observation, ObservedDrain};
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
 const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -82,8 +82,8 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         return Progress::Drained;
     }
     let Observation::Known(observed) = drain.observed else {
-        let remedy = "start its master, and let the operator reach its port for clients; scaleIn.policy Force skips the whole \
-                      drain: unread messages stay behind or are deleted";
+        let remedy = "start the master of every broker group, and let the operator reach their ports for clients; \
+                      scaleIn.policy Force skips the whole drain: unread messages stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
         return until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
     };
@@ -152,6 +152,10 @@ fn unread_idle(IdleGroup { name, remaining, .. }: &IdleGroup) -> String {
             "persistent MQTT sessions have not yet passed at least {remaining} messages; connected clients do so \
              within a minute. Connect the others, delete their sessions with gantry mqtt, let them expire, or set \
              scaleIn.idleGroups to Drop"
+        ),
+        _ if name.starts_with(MQTT_SHARE_PREFIX) => format!(
+            "the shared MQTT subscription {name} has {remaining} messages to read and no clients; connect one, delete \
+             its sessions with gantry mqtt, let them expire, or set scaleIn.idleGroups to Drop"
         ),
         _ => format!(
             "consumer group {name} has {remaining} messages to read and no consumers; start one, delete the consumer \
@@ -293,6 +297,13 @@ mod tests {
             decide(&Drain { idle_groups: IdleGroups::Drop, ignore_idle_after, ..blocked }),
             Progress::Drained
         );
+    }
+
+    #[test]
+    fn idle_shared_subscription_is_not_presented_as_a_consumer_group() {
+        let name = "mqtt-share-workers-1f".to_owned();
+        let message = unread_idle(&IdleGroup { name, remaining: 3, idle_for: Observation::Unknown });
+        assert!(message.contains("gantry mqtt") && !message.contains("consumer group"), "{message}");
     }
 
     #[test]

@@ -260,6 +260,13 @@ fn old_gateways_have_no_home_and_are_upgraded_once_after_the_brokers() {
 }
 
 #[test]
+fn gateway_with_its_own_image_gets_its_home_with_that_image() {
+    let observed = running(&vec![("gateway.enabled", json!(true))]);
+    let fields = gateway(true, &[("image.overrides.gateway", json!("example.com/gateway:new"))]);
+    assert_eq!(home(&plan(&manifest(&fields), &observed, now()).status), Some("mq-broker-0"));
+}
+
+#[test]
 fn plan_says_that_mqtt_waits_while_the_home_restarts() {
     let restarted = gateway(true, &[("brokers.resources.requests.cpu", json!("3"))]);
     let pauses = report(&running(&gateway(true, &[])), &restarted).write_pauses;
