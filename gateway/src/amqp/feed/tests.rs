@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use frontend::budget::Budget;
+use protocol::message::NewRecord;
 
 use super::dispatch::{MAX_REFUSED, MAX_SKIPPED};
 use super::*;
+use crate::amqp::terminus::Kind;
 
 const DELAY: Duration = Duration::from_secs(1);
 
@@ -127,4 +129,39 @@ fn a_refused_message_goes_to_another_consumer_and_refusals_are_bounded() {
     });
     assert_eq!(taken, ["b", "a"]);
     assert_eq!((0..2 * MAX_REFUSED as u64).filter(|id| state.refuse(other, *id)).count(), MAX_REFUSED);
+}
+
+fn record_with(properties: &str) -> Vec<u8> {
+    let mut record = Vec::new();
+    NewRecord { properties, ..NewRecord::of("orders", 0, b"body") }.encode(&mut record);
+    record
+}
+
+fn fetched(record: &[u8]) -> Message {
+    Message::new(&record_at(record, 0).unwrap(), record.to_vec(), Budget::new("", 1).force_acquire(0), None)
+}
+
+#[test]
+fn a_selector_picks_a_later_message_of_a_group() {
+    let records =
+        ["red", "blue"].map(|color| record_with(&format!("__SHARDINGKEY\x01g\x02color\x01{color}\x02")));
+    let mut state = State::default();
+    let id = state.add_inbox(Arc::default(), Selector::parse("color = 'blue'").unwrap());
+    state.set_capacity(id, 2);
+    state.add(records.iter().map(|record| fetched(record)).collect(), 0);
+    let taken = take(&mut state, id, Instant::now());
+    assert_eq!(Vec::from_iter(taken.iter().map(|message| &message.record)), [&records[1]]);
+}
+
+#[test]
+fn a_reloaded_record_is_used_only_if_it_is_the_same_message() {
+    let [own, other] = ["A", "B"].map(|key| record_with(&format!("UNIQ_KEY\x01{key}\x02")));
+    for (reloaded, expected) in [(&own, Some(&own)), (&other, None)] {
+        let (topic, group, selector, tag) = Default::default();
+        let feed = Feed::new(Subscription { kind: Kind::Queue, topic, group, selector, tag });
+        feed.on_fetched(vec![Message { record: Vec::new(), ..fetched(&own) }], 0);
+        let number = *feed.state.lock().ready.keys().next().unwrap();
+        feed.on_reloaded(number, Some((reloaded.clone(), Budget::new("", 1).force_acquire(0))));
+        assert_eq!(feed.state.lock().ready.get(&number).map(|message| &message.record), expected);
+    }
 }
