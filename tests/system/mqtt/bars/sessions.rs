@@ -116,7 +116,6 @@ fn create_sessions(port: u16, count: usize, message: impl Fn(usize) -> Option<Pu
 
 /// Prints the memory of a master that has `count` offline sessions and retained messages. Returns the peak of its
 /// resident memory in MiB, which includes its code and the tail cache.
-/// Returns the peak in MiB without the tail cache, which any traffic fills and which has a limit of its own.
 fn report_memory(name: &str, master: &Server, count: usize) -> u64 {
     until("all sessions and retained messages", || {
         ["gantry_mqtt_sessions", "gantry_mqtt_retained_messages"].map(|name| master.metric(name, ""))
@@ -130,5 +129,5 @@ fn report_memory(name: &str, master: &Server, count: usize) -> u64 {
         "{name} with {count} sessions and {count} retained messages: {peak} MiB resident at the peak, {resident} MiB \
          now, {anonymous} MiB without files, {cached} MiB in the tail cache"
     );
-    peak.max(resident) - cached
+    peak.max(resident)
 }
