@@ -4,6 +4,8 @@
 //! A `Put` replaces a whole row, and a change to a missing row is ignored. So a replay can begin at any record, and
 //! yields all rows whose last `Put` is in that record or a later one.
 
+use std::sync::Arc;
+
 use protocol::binary_types;
 use protocol::mqtt::{InFlight, Positions, SessionKey, SessionState, Subscription, Verdict, Will};
 
@@ -63,7 +65,8 @@ binary_types! {
     }
 
     pub struct Session {
-        pub key: SessionKey,
+        /// Shared with the index of sessions.
+        pub key: Arc<SessionKey>,
         /// See [`protocol::mqtt::Connect::login`].
         pub login: String,
         pub presence: Presence,

@@ -202,8 +202,12 @@ impl Decision<'_> {
         }
         let presence = Presence { connection: Some(connection), changed_ms: self.now_ms, expiry_s, will };
         let positions = Positions { offsets: Vec::new(), since_ms: self.now_ms };
-        let new =
-            Session { key, login, presence, state: SessionState { positions, ..SessionState::default() } };
+        let new = Session {
+            key: key.into(),
+            login,
+            presence,
+            state: SessionState { positions, ..SessionState::default() },
+        };
         if let Some(old) = self.find_predecessor(&new) {
             let is_resumed = !clean_start && self.state.session(old).presence.expiry_s > 0;
             let growth = match is_resumed {
@@ -397,10 +401,11 @@ impl Decision<'_> {
             self.check_session_growth(&user, growth, limits)?;
         }
         subscription.share = match split_share(&subscription.filter) {
-            Some((name, _)) => Some(self.share(user, &subscription.filter, name)?),
+            Some((name, _)) => Some(Box::new(self.share(user, &subscription.filter, name)?)),
             None => None,
         };
-        let verdict = subscription.share.clone().map_or(Verdict::Done, |share| Verdict::Shared { share });
+        let verdict =
+            subscription.share.clone().map_or(Verdict::Done, |share| Verdict::Shared { share: *share });
         self.change(Change::Subscribe { id, subscription });
         Ok(verdict)
     }
@@ -430,7 +435,7 @@ impl Decision<'_> {
     }
 
     fn check_retained(&self, message: &Message, user: &str, limits: &Limits) -> Result<(), Verdict> {
-        let replaced = self.state.retained.get(&*message.name).map_or(0, |old| old.size as usize);
+        let replaced = self.state.retained.get(&*message.name).map_or(0, |old| old.row.size as usize);
         let growth = retained_bytes(message).saturating_sub(replaced);
         check_share(
             &self.state.usage.retained_bytes,

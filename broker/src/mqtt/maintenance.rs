@@ -157,13 +157,11 @@ fn rewrite(broker: &Broker, decision: &mut Decision<'_>, key: RowKey) -> io::Res
     let change = match key {
         RowKey::Gateway(id) => Change::PutGateway { id, row: state.gateways[&id].row.clone() },
         RowKey::Session(id) => Change::PutSession { id, row: Box::new(state.session(id).clone()) },
-        RowKey::Share(group) => Change::PutShare { group: group.to_string() },
-        RowKey::Topic(topic) if broker.topics.get(&topic).is_some() => {
-            Change::PutTopic { topic: topic.to_string() }
-        }
-        RowKey::Topic(topic) => Change::RemoveTopic { topic: topic.to_string() },
+        RowKey::Share(group) => Change::PutShare { group },
+        RowKey::Topic(topic) if broker.topics.get(&topic).is_some() => Change::PutTopic { topic },
+        RowKey::Topic(topic) => Change::RemoveTopic { topic },
         RowKey::Retained(name) => {
-            let (row, name) = (Retained::clone(&state.retained[&name]), name.to_string());
+            let row = Retained::clone(&state.retained[name.as_str()].row);
             match copy_retained(broker, decision, &name, row)? {
                 Some(row) => Change::PutRetained { name, row },
                 None => Change::RemoveRetained { name },

@@ -64,7 +64,9 @@ pub fn candidates<'a>(
     let is_exact = filter.is_some_and(|filter| filter == prefix);
     let rows = state.retained.range::<str, _>((start, Bound::Unbounded));
     rows.take_while(move |(name, _)| if is_exact { ***name == *prefix } else { name.starts_with(prefix) })
-        .map(move |(name, row)| (&**name, &**row, filter.is_none_or(|filter| matches(filter, name))))
+        .map(move |(name, retained)| {
+            (&**name, &*retained.row, filter.is_none_or(|filter| matches(filter, name)))
+        })
 }
 
 fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<Retained>, Option<String>) {
@@ -114,7 +116,7 @@ pub fn sessions(state: &State, request: &ListSessions) -> SessionPage {
     let summarize = |(_, id): (_, &u64)| {
         let Session { key, presence, state, .. } = state.session(*id);
         SessionSummary {
-            key: key.clone(),
+            key: SessionKey::clone(key),
             is_connected: presence.connection.is_some(),
             changed_ms: presence.changed_ms,
             expiry_s: presence.expiry_s,

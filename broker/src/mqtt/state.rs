@@ -7,7 +7,7 @@ use protocol::mqtt::{InFlight, Limits, Positions, SessionKey, Share, Subscriptio
 use remoting::shares::Shares;
 
 use super::change::{Change, ConnectionId, GatewayRow, Presence, Retained, Session};
-use super::places::Places;
+use super::places::{Places, Rows};
 use crate::connection::wake::WakeHandle;
 
 /// Approximate memory of a session and of a retained message, besides their parts of variable size.
@@ -22,14 +22,13 @@ pub struct State {
     /// Whether a record has been appended since the replay.
     pub has_appended: bool,
     pub gateways: BTreeMap<u64, Gateway>,
-    sessions: HashMap<u64, Box<Session>>,
-    /// Boxed like the retained rows, because the nodes of a B-tree are about half empty.
-    pub session_ids: BTreeMap<Box<SessionKey>, u64>,
+    sessions: HashMap<u64, Placed<Session>>,
+    pub session_ids: BTreeMap<Arc<SessionKey>, u64>,
     pub connections: BTreeMap<ConnectionId, u64>,
     /// Sessions without a connection, by [`Presence::due_ms`].
     pub due: BTreeSet<(i64, u64)>,
     pub next_session_id: u64,
-    pub retained: BTreeMap<Arc<str>, Box<Retained>>,
+    pub retained: BTreeMap<Box<str>, Placed<Retained>>,
     pub topics: BTreeSet<String>,
     /// Changes whenever a topic is added.
     pub topics_version: u64,
@@ -41,7 +40,15 @@ pub struct State {
     pub usage: Usage,
     /// Those of the last write, for the wills that no write causes. Not stored.
     pub limits: Option<Limits>,
+    /// The places of the rows that are not [`Placed`]. They are few.
+    other_places: HashMap<RowKey, Place>,
     places: Places,
+}
+
+/// A row and the place of its last `Put`. The row is boxed, because the slots of a map are about half empty.
+pub struct Placed<T> {
+    pub row: Box<T>,
+    place: Place,
 }
 
 /// Where a record is in the journal.
@@ -57,9 +64,9 @@ pub struct Place {
 pub enum RowKey {
     Gateway(u64),
     Session(u64),
-    Retained(Arc<str>),
-    Topic(Arc<str>),
-    Share(Arc<str>),
+    Retained(String),
+    Topic(String),
+    Share(String),
 }
 
 /// What each user holds of the limits.
@@ -84,7 +91,7 @@ pub struct Gateway {
 
 impl State {
     pub fn session(&self, id: u64) -> &Session {
-        &self.sessions[&id]
+        &self.sessions[&id].row
     }
 
     pub fn find(&self, key: &SessionKey) -> Option<(u64, &Session)> {
@@ -92,12 +99,15 @@ impl State {
     }
 
     pub fn sessions(&self) -> impl Iterator<Item = &Session> {
-        self.sessions.values().map(|session| &**session)
+        self.sessions.values().map(|session| &*session.row)
     }
 
     /// Returns the row whose last `Put` is oldest.
     pub fn oldest_row(&mut self) -> Option<RowKey> {
-        self.places.oldest_row()
+        let mut places = std::mem::take(&mut self.places);
+        let key = places.oldest_row(self);
+        self.places = places;
+        key
     }
 
     /// Returns the place at which a replay must begin.
@@ -117,7 +127,7 @@ impl State {
             }
             Change::RemoveGateway { id } => {
                 self.gateways.remove(&id);
-                self.on_removed(RowKey::Gateway(id));
+                self.on_removed(&RowKey::Gateway(id));
             }
             Change::BeginWrite { gateway, number } => self.edit_gateway(gateway, |gateway| {
                 gateway.row.write = number;
@@ -170,28 +180,27 @@ impl State {
 
             Change::PutRetained { name, row } => {
                 self.remove_retained(&name);
-                let name = Arc::<str>::from(name);
                 self.usage.retained_bytes.add(row.user.clone(), row.size as usize);
-                self.retained.insert(name.clone(), Box::new(row));
-                self.on_put(RowKey::Retained(name));
+                self.retained.insert(name.into(), Placed { row: Box::new(row), place: self.place });
+                self.places.add(self.place);
             }
             Change::RemoveRetained { name } => self.remove_retained(&name),
             Change::PutTopic { topic } => {
-                self.on_put(RowKey::Topic(topic.as_str().into()));
+                self.on_put(RowKey::Topic(topic.clone()));
                 self.topics_version += u64::from(self.topics.insert(topic));
             }
             Change::RemoveTopic { topic } => {
                 self.topics.remove(&topic);
-                self.on_removed(RowKey::Topic(topic.into()));
+                self.on_removed(&RowKey::Topic(topic));
             }
             Change::PutShare { group } => {
-                self.on_put(RowKey::Share(group.as_str().into()));
+                self.on_put(RowKey::Share(group.clone()));
                 self.share_groups.insert(group);
             }
             Change::RemoveShare { group } => {
                 self.share_groups.remove(&group);
                 self.unused_shares.retain(|unused| *unused != group);
-                self.on_removed(RowKey::Share(group.into()));
+                self.on_removed(&RowKey::Share(group));
             }
         }
     }
@@ -207,32 +216,32 @@ impl State {
         self.usage.session_bytes.add(user.clone(), session_bytes(&session));
         session.state.subscriptions.iter().for_each(|subscription| self.join_share(user, subscription));
         self.index_presence(id, &session.presence);
-        self.session_ids.insert(Box::new(session.key.clone()), id);
-        self.sessions.insert(id, session);
+        self.session_ids.insert(session.key.clone(), id);
+        self.sessions.insert(id, Placed { row: session, place: self.place });
         self.next_session_id = self.next_session_id.max(id + 1);
-        self.on_put(RowKey::Session(id));
+        self.places.add(self.place);
     }
 
     fn remove_session(&mut self, id: u64) {
-        let Some(session) = self.sessions.remove(&id) else { return };
+        let Some(Placed { row: session, place }) = self.sessions.remove(&id) else { return };
         let user = &session.key.user;
         self.usage.sessions.remove(user, 1);
         self.usage.session_bytes.remove(user, session_bytes(&session));
         session.state.subscriptions.iter().for_each(|subscription| self.leave_share(user, subscription));
         self.unindex_presence(id, &session.presence);
         self.session_ids.remove(&session.key);
-        self.on_removed(RowKey::Session(id));
+        self.places.remove(place);
     }
 
     fn set_presence(&mut self, id: u64, presence: Presence) {
-        let Some(mut session) = self.sessions.remove(&id) else { return };
+        let Some(Placed { row: mut session, place }) = self.sessions.remove(&id) else { return };
         self.unindex_presence(id, &session.presence);
         self.index_presence(id, &presence);
         let [before, after] =
             [&session.presence, &presence].map(|presence| will_bytes(presence.will.as_deref()));
         self.usage.resize_session(&session.key.user, before, after);
         session.presence = presence;
-        self.sessions.insert(id, session);
+        self.sessions.insert(id, Placed { row: session, place });
     }
 
     fn index_presence(&mut self, id: u64, presence: &Presence) {
@@ -249,7 +258,7 @@ impl State {
     }
 
     fn set_subscription(&mut self, id: u64, filter: &str, new: Option<Subscription>) {
-        let Some(mut session) = self.sessions.remove(&id) else { return };
+        let Some(Placed { row: mut session, place }) = self.sessions.remove(&id) else { return };
         let (user, all) = (&session.key.user, &mut session.state.subscriptions);
         let found = all.binary_search_by(|known| known.filter.as_str().cmp(filter));
         let old = found.ok().map(|index| all.remove(index));
@@ -262,13 +271,13 @@ impl State {
             all.reserve_exact(usize::from(all.len() < 4));
             all.insert(found.unwrap_or_else(|index| index), new);
         }
-        self.sessions.insert(id, session);
+        self.sessions.insert(id, Placed { row: session, place });
     }
 
     fn join_share(&mut self, user: &str, subscription: &Subscription) {
         if let Some(share) = &subscription.share {
             let key = (user.to_owned(), subscription.filter.clone());
-            self.shares.entry(key).or_insert_with(|| (share.clone(), 0)).1 += 1;
+            self.shares.entry(key).or_insert_with(|| (Share::clone(share), 0)).1 += 1;
         }
     }
 
@@ -284,7 +293,7 @@ impl State {
 
     /// Changes the positions, deliveries or unreleased packet identifiers of a session.
     fn edit_progress(&mut self, id: u64, edit: impl FnOnce(&mut Session)) {
-        let Some(session) = self.sessions.get_mut(&id) else { return };
+        let Some(Placed { row: session, .. }) = self.sessions.get_mut(&id) else { return };
         let before = progress_bytes(session);
         edit(session);
         if session.state.in_flight.is_empty() {
@@ -294,18 +303,43 @@ impl State {
     }
 
     fn remove_retained(&mut self, name: &str) {
-        if let Some((name, row)) = self.retained.remove_entry(name) {
+        if let Some(Placed { row, place }) = self.retained.remove(name) {
             self.usage.retained_bytes.remove(&row.user, row.size as usize);
-            self.on_removed(RowKey::Retained(name));
+            self.places.remove(place);
         }
     }
 
     fn on_put(&mut self, key: RowKey) {
-        self.places.put(key, self.place);
+        self.on_removed(&key);
+        self.other_places.insert(key, self.place);
+        self.places.add(self.place);
     }
 
-    fn on_removed(&mut self, key: RowKey) {
-        self.places.remove(&key);
+    fn on_removed(&mut self, key: &RowKey) {
+        if let Some(place) = self.other_places.remove(key) {
+            self.places.remove(place);
+        }
+    }
+}
+
+impl Rows for State {
+    fn place_of(&self, key: &RowKey) -> Option<Place> {
+        match key {
+            RowKey::Session(id) => self.sessions.get(id).map(|session| session.place),
+            RowKey::Retained(name) => self.retained.get(name.as_str()).map(|retained| retained.place),
+            other => self.other_places.get(other).copied(),
+        }
+    }
+
+    fn up_to(&self, last: Place) -> Vec<(Place, RowKey)> {
+        let sessions = self.sessions.iter().filter(|(_, session)| session.place <= last);
+        let retained = self.retained.iter().filter(|(_, retained)| retained.place <= last);
+        let others = self.other_places.iter().filter(|(_, place)| **place <= last);
+        sessions
+            .map(|(id, session)| (session.place, RowKey::Session(*id)))
+            .chain(retained.map(|(name, retained)| (retained.place, RowKey::Retained(name.to_string()))))
+            .chain(others.map(|(key, place)| (*place, key.clone())))
+            .collect()
     }
 }
 

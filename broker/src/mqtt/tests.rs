@@ -146,8 +146,8 @@ impl Home {
                 let presence = &session.presence;
                 format!("{:?}", (&session.key, presence.connection, presence.expiry_s, &presence.will, rest))
             });
-            let retained = state.retained.iter().map(|(name, row)| {
-                let entry = journal::find_copy(&self.broker.store, row.copy).unwrap().unwrap();
+            let retained = state.retained.iter().map(|(name, retained)| {
+                let entry = journal::find_copy(&self.broker.store, retained.row.copy).unwrap().unwrap();
                 let bytes = journal::read_intact(&self.broker.store, &entry).unwrap().unwrap();
                 let Decoded::Record(copy) = message::decode(&bytes, bytes.len()) else { panic!() };
                 format!("{name} {:?} {}", copy.body, copy.properties)

@@ -9,6 +9,8 @@
 //! | a struct or pair | its fields in order |
 //! | an enum | its tag as one byte, then the variant's fields in order |
 
+use std::sync::Arc;
+
 /// Maximum memory of one decoded list. An item can be many times larger than its encoding.
 const MAX_LIST_BYTES: usize = 64 << 20;
 
@@ -148,6 +150,16 @@ impl<T: Binary> Binary for Box<T> {
 
     fn take(input: &mut &[u8]) -> Result<Self, Malformed> {
         T::take(input).map(Box::new)
+    }
+}
+
+impl<T: Binary> Binary for Arc<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        T::put(self, out);
+    }
+
+    fn take(input: &mut &[u8]) -> Result<Self, Malformed> {
+        T::take(input).map(Arc::new)
     }
 }
 

@@ -75,7 +75,7 @@ impl Member {
         subscription: &Arc<Subscription>,
     ) -> Option<Member> {
         let (share, peer, load) =
-            (subscription.share.clone()?, &session.login.peer, watch::Sender::default());
+            (*subscription.share.clone()?, &session.login.peer, watch::Sender::default());
         let readers = Readers {
             gateway: peer.gateway.clone(),
             bytes: peer.bytes.clone(),

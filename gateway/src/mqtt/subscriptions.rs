@@ -213,8 +213,10 @@ impl<'a> Subscriptions<'a> {
         {
             match Rejection::check(verdict) {
                 Ok(Verdict::Shared { share }) => {
-                    let subscription =
-                        Arc::new(Subscription { share: Some(share), ..Subscription::clone(&subscription) });
+                    let subscription = Arc::new(Subscription {
+                        share: Some(share.into()),
+                        ..Subscription::clone(&subscription)
+                    });
                     if let Some(active) = self.state.lock().active.get_mut(&subscription.filter) {
                         active._readers = shared::Member::start(self.session, &self.outbox, &subscription);
                     }

@@ -66,8 +66,8 @@ crate::binary_types! {
         pub id: Option<u32>,
         /// Earlier messages do not belong to it.
         pub start: Positions,
-        /// Set by the master for a shared subscription.
-        pub share: Option<Share>,
+        /// Set by the master for a shared subscription. Boxed, because most subscriptions have none.
+        pub share: Option<Box<Share>>,
     }
 
     /// The bytes of a record in a broker group's log.

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use mqtt_proto::v5::{Disconnect, Publish};
-use testkit::segments::SMALL_SEGMENTS;
 use testkit::setting::setting;
 use testkit::timed::bound;
 use testkit::wait::until;
@@ -22,8 +21,9 @@ const WINDOW: usize = 64;
 #[test]
 #[ignore = "needs optimised binaries in GANTRY_GATEWAY and GANTRY_BROKER; make timed runs it"]
 fn offline_sessions_and_retained_messages_fit_in_memory_and_survive_a_failover() {
-    let setup =
-        Setup { members: 2, program: Program::MeasuredBroker, config: &[SMALL_SEGMENTS], ..Setup::default() };
+    // The default size, because the index of the active segment is in memory.
+    let config = &[("mappedFileSizeCommitLog", "1073741824")];
+    let setup = Setup { members: 2, program: Program::MeasuredBroker, config, ..Setup::default() };
     let group = Group::start(&setup);
     let gateway = Gateway::start(&group.names.addr(), &[]);
     let (count, payload) = (setting("MQTT_SESSIONS", 100_000) as usize, vec![7; PAYLOAD_BYTES]);
