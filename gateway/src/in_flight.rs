@@ -2,6 +2,7 @@
 //! both, because each renewal invalidates the previous handle. After any failure, the message is redelivered.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 
 use frontend::budget::Budget;
@@ -47,6 +48,27 @@ pub struct Location {
     pub physical: i64,
 }
 
+/// The name under which a reader pops. While a message with a message group is in flight, the broker gives the messages
+/// of its queue to no other holder. Clones share the name.
+#[derive(Clone)]
+pub struct Holder(Arc<AtomicU32>);
+
+impl Holder {
+    pub fn random() -> Holder {
+        Holder(Arc::new(AtomicU32::new(rand::random())))
+    }
+
+    pub fn name(&self) -> u32 {
+        self.0.load(Relaxed)
+    }
+
+    /// Takes a new name after a pop without a response. Renewals transfer the messages that the gateway has. Those of
+    /// the lost response keep the old name, and so close their queues until they expire, however late that pop runs.
+    pub fn rename(&self) {
+        self.0.fetch_add(1, Relaxed);
+    }
+}
+
 type Settlement = (Outcome, Failures);
 
 /// The failed deliveries that the broker does not know of yet.
@@ -62,6 +84,7 @@ impl InFlightGuard {
         bytes: &Arc<Budget>,
         mut in_flight: InFlightMessage,
         location: Location,
+        holder: Option<Holder>,
     ) -> InFlightGuard {
         let (settlement, mut decided) = oneshot::channel::<Settlement>();
         let (shared, gateway, permit) = (gateway, gateway.clone(), bytes.force_acquire(BYTES));
@@ -71,7 +94,9 @@ impl InFlightGuard {
                 match timeout(time / 3, &mut decided).await {
                     Ok(settlement) => break settlement.unwrap_or((Outcome::Released, Failures::default())),
                     Err(_) => {
-                        _ = Box::pin(in_flight.renew(&gateway.cluster, time, Instant::now() + time)).await
+                        let holder = holder.as_ref().map(Holder::name);
+                        _ = Box::pin(in_flight.renew(&gateway.cluster, time, holder, Instant::now() + time))
+                            .await
                     }
                 }
             };

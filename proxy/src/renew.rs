@@ -223,7 +223,7 @@ async fn renew(
     let (invisible, started_ms) = (Duration::from_millis(invisible_ms as u64), proxy.clients.now_ms());
     let mut in_flight =
         InFlightMessage { handle: current.handle.clone().unwrap_or(original.handle), ..original };
-    match in_flight.renew(&proxy.cluster, invisible, Instant::now() + CALL_TIMEOUT).await {
+    match in_flight.renew(&proxy.cluster, invisible, None, Instant::now() + CALL_TIMEOUT).await {
         Ok(()) => {
             *current = Current { handle: Some(in_flight.handle), expires_ms: started_ms + invisible_ms }
         }

@@ -35,6 +35,8 @@ struct Fixture {
     victim: Gateway,
     /// Creates topics automatically, and loses broker groups.
     automatic: Cluster,
+    /// One check freezes its only broker for longer than a gateway waits for a response.
+    stalling: Cluster,
 }
 
 #[test]
@@ -42,7 +44,9 @@ fn jms_clients_work_unmodified() {
     let classpath = output(&mut script("compat/jms/classpath"));
     let (steady, failing) = (cluster(2, 1, "Async"), cluster(1, 3, "Controller"));
     let automatic = Cluster::from_manifest(&manifest(2, 1, "Async", true));
+    let stalling = cluster(1, 1, "Async");
     create_topic(&failing, "Ledger");
+    create_topic(&stalling, "Stalled");
 
     let (dir, authority, names) =
         (tempfile::tempdir().unwrap(), Authority::new("company"), steady.name_server(0));
@@ -74,6 +78,10 @@ fn jms_clients_work_unmodified() {
     });
     let [c, d] =
         [(); 2].map(|()| Gateway::start(&automatic.name_server(0), &[("handshakeTimeoutMillis", "120000")]));
+    let patient = Gateway::start(
+        &stalling.name_server(0),
+        &[("amqpInvisibleTimeMillis", "30000"), ("handshakeTimeoutMillis", "120000")],
+    );
 
     let plain = [
         ("c", &c),
@@ -84,6 +92,7 @@ fn jms_clients_work_unmodified() {
         ("hasty", &hasty),
         ("doomed", &doomed),
         ("victim", &victim),
+        ("patient", &patient),
     ];
     let mut java = Command::new("java")
         .args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"])
@@ -100,7 +109,7 @@ fn jms_clients_work_unmodified() {
         .spawn()
         .unwrap();
     let (fixture, mut responses) =
-        (Fixture { steady, hasty, doomed, failing, victim, automatic }, java.stdin.take().unwrap());
+        (Fixture { steady, hasty, doomed, failing, victim, automatic, stalling }, java.stdin.take().unwrap());
     for line in BufReader::new(java.stdout.take().unwrap()).lines().map(Result::unwrap) {
         match line.strip_prefix("? ") {
             Some(request) => writeln!(responses, "{}", fixture.serve(request)).unwrap(),
@@ -128,7 +137,8 @@ impl Fixture {
                     ["dead-letters", "resend", group, "--group-only", "-n", &steady.name_server(0)];
                 output(Command::new(tests::command::gantry()).args(arguments));
             }
-            ["automatic", ref request @ ..] => return serve_automatic(&self.automatic, request),
+            ["automatic", ref request @ ..] => return serve_outage(&self.automatic, request),
+            ["stalling", ref request @ ..] => return serve_outage(&self.stalling, request),
             ["read-only", name] => (0..2).for_each(|group| put_topic(steady, group, name, "4")),
             ["group", name] => {
                 let responses = call_all_groups(
@@ -211,7 +221,7 @@ impl Fixture {
     }
 }
 
-fn serve_automatic(cluster: &Cluster, request: &[&str]) -> String {
+fn serve_outage(cluster: &Cluster, request: &[&str]) -> String {
     let master = |group: &str| cluster.broker_member(group.parse().unwrap());
     let freeze = |process: Process| {
         process.signal(Signal::STOP);
@@ -220,6 +230,11 @@ fn serve_automatic(cluster: &Cluster, request: &[&str]) -> String {
     match *request {
         ["groups", topic] => return routed_groups(cluster, topic).to_string(),
         ["topic", name, group, perm] => put_topic(cluster, group.parse().unwrap(), name, perm),
+        ["group", name, group] => {
+            let code = RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG;
+            let response = call(cluster, group.parse().unwrap(), code, &[("group", name)], "");
+            return (response.code == ResponseCode::SUCCESS).to_string();
+        }
         ["stored", topic, group] => {
             let end = |queue: u32| {
                 let fields = [("topic", topic), ("queueId", &queue.to_string())];

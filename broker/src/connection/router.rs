@@ -126,6 +126,7 @@ pub fn dispatch(
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
             let (context, message) = (broker.pop_context(), decode(frame)?);
             ack::count_failures(&context, &message, frame.header.ext.get("failures").as_deref());
+            ack::transfer(&context, &message, frame.header.ext.get("holder").as_deref());
             ack::change_response(ack::change(&context, &message, &decode(frame)?, now_ms()))
         }
         RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,

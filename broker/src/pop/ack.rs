@@ -82,6 +82,17 @@ pub fn count_failures(context: &PopContext<'_>, r: &AckMessage<'_>, failures: Op
     }
 }
 
+/// Applies `holder`, Gantry's extension of a change of invisible time: the holder that has the message now.
+pub fn transfer(context: &PopContext<'_>, r: &AckMessage<'_>, holder: Option<&str>) {
+    if let Some(holder) = holder.and_then(|holder| holder.parse().ok())
+        && let Ok((handle, subscription)) = find(context, r)
+        && let Some(slot) = subscription.lock().slots.get_mut(&(r.queue_id as u32))
+        && slot.queue_state.transfer(r.offset as u64, handle.popped_ms, holder)
+    {
+        context.pop.polling.wake(subscription.origin(), &subscription.group);
+    }
+}
+
 /// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error
 /// response has them too.
 pub fn change_response(changed: Result<ChangeInvisibleTimeReply, ResponseError>) -> HandlerResult {
@@ -116,7 +127,9 @@ fn ack_offset(
     let queue_state = &mut state.slots.get_mut(&queue).ok_or(InvalidHandle::Superseded)?.queue_state;
     let was_full = queue_state.in_flight() >= context.config.pop.in_flight_per_queue;
     let inflight = queue_state.ack(offset, popped_ms)?;
-    let mut blocking = queue_state.invisible().filter(|(_, other)| other.grouped || !inflight.grouped);
+    let mut blocking = queue_state
+        .invisible()
+        .filter(|(_, other)| inflight.holder.is_none() || other.holder == inflight.holder);
     if was_full || (inflight.orderly && blocking.next().is_none()) {
         context.pop.polling.wake(subscription.origin(), &subscription.group);
     }

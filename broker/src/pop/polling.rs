@@ -61,7 +61,7 @@ fn long_poll(
         queue_id: request.queue_id,
         orderly: request.orderly,
         is_pop: request.is_pop,
-        holder: request.holder().map(str::to_owned),
+        holder: request.holder(),
         expression,
     };
     Ok(HandlerResult::suspend(Poll {

@@ -138,7 +138,7 @@ impl PopRequest {
     }
 
     /// Returns [`PopParams::holder`].
-    pub(super) fn holder(&self) -> Option<&str> {
+    pub(super) fn holder(&self) -> Option<u32> {
         let attempt_id = self.attempt_id.as_deref();
         PopParams { now_ms: 0, invisible_ms: 0, orderly: self.orderly, attempt_id }.holder()
     }

@@ -15,7 +15,8 @@ pub struct QueueState {
     unacked: BTreeMap<u64, InFlight>,
     /// Expired messages that are delivered again from this queue, not from a retry topic.
     requeued: BTreeSet<u64>,
-    /// Attempt id of the orderly pop that got the last batch, or of the holder that last got grouped messages.
+    /// Attempt id of the orderly pop that got the last batch. Also set while a holder may have grouped messages, so
+    /// that pops of other queues need not search for any.
     attempt_id: Option<String>,
     /// `next` at the last [`QueueState::take_delta`], and the offsets below it that have changed since.
     saved_next: u64,
@@ -41,9 +42,9 @@ pub struct InFlight {
     /// Whether an orderly pop got it.
     #[serde(rename = "o", skip_serializing_if = "is_default")]
     pub orderly: bool,
-    /// Whether a holder got it, and it has a message group. `orderly` is then set too, so it is redelivered in place.
-    #[serde(rename = "g", skip_serializing_if = "is_default")]
-    pub grouped: bool,
+    /// The holder that has it, if it has a message group. `orderly` is then set too, so it is redelivered in place.
+    #[serde(rename = "h", skip_serializing_if = "is_default")]
+    pub holder: Option<u32>,
     /// Whether its consumer has changed the invisible time.
     #[serde(rename = "c", skip_serializing_if = "is_default")]
     pub changed: bool,
@@ -99,11 +100,11 @@ pub struct Delta {
     attempt_id: Option<String>,
 }
 
-impl<'a> PopParams<'a> {
-    /// Returns the attempt id of a pop that is orderly only for messages with a message group. While such a message is
+impl PopParams<'_> {
+    /// Returns the holder of a pop that is orderly only for messages with a message group. While such a message is
     /// invisible, other holders get nothing from its queue. Its own holder continues to get messages.
-    pub fn holder(&self) -> Option<&'a str> {
-        self.attempt_id.filter(|id| !self.orderly && id.starts_with(HOLDER_PREFIX))
+    pub fn holder(&self) -> Option<u32> {
+        self.attempt_id.filter(|_| !self.orderly)?.strip_prefix(HOLDER_PREFIX)?.parse().ok()
     }
 }
 
@@ -158,16 +159,20 @@ impl QueueState {
     /// Returns what a pop of up to `max_messages` may take.
     pub fn offer(&self, params: &PopParams<'_>, max_messages: usize) -> Offer {
         let unfinished = || self.unacked.keys().copied().take(max_messages).collect();
+        let holder = params.holder();
         let redeliver: Vec<u64> = match params.orderly {
-            false if params.holder().is_some() && self.attempt_id.is_some() => {
+            false if holder.is_some() && self.attempt_id.is_some() => {
                 let is_expired = |inflight: &InFlight| inflight.until_ms <= params.now_ms;
-                let is_held = |inflight: &InFlight| inflight.grouped && !is_expired(inflight);
-                if params.attempt_id != self.attempt_id.as_deref() && self.unacked.values().any(is_held) {
+                let mut held = self
+                    .unacked
+                    .values()
+                    .filter(|inflight| inflight.holder.is_some() && !is_expired(inflight));
+                if held.any(|inflight| inflight.holder != holder) {
                     return Offer::default();
                 }
                 // A grouped message that has expired must not be overtaken before it is requeued.
                 let due = self.unacked.iter().filter(|(offset, inflight)| {
-                    (inflight.grouped && is_expired(inflight)) || self.requeued.contains(offset)
+                    (inflight.holder.is_some() && is_expired(inflight)) || self.requeued.contains(offset)
                 });
                 due.map(|(offset, _)| *offset).take(max_messages).collect()
             }
@@ -211,11 +216,18 @@ impl QueueState {
     }
 
     /// Reserves the queue for `holder` while the message at `offset`, which it has just popped, is invisible.
-    pub fn mark_grouped(&mut self, holder: &str, offset: u64) {
+    pub fn mark_grouped(&mut self, holder: u32, offset: u64) {
         if let Some(inflight) = self.unacked.get(&offset).copied() {
-            self.set(offset, Some(InFlight { orderly: true, grouped: true, ..inflight }));
-            self.attempt_id = Some(holder.to_owned());
+            self.set(offset, Some(InFlight { orderly: true, holder: Some(holder), ..inflight }));
+            self.attempt_id.get_or_insert_with(|| HOLDER_PREFIX.to_owned());
         }
+    }
+
+    /// Gives a grouped message to another holder. Returns whether that changed anything.
+    pub fn transfer(&mut self, offset: u64, popped_ms: i64, holder: u32) -> bool {
+        let found =
+            self.find(offset, popped_ms).ok().filter(|old| old.holder.is_some_and(|old| old != holder));
+        found.map(|old| self.set(offset, Some(InFlight { holder: Some(holder), ..old }))).is_some()
     }
 
     /// Counts failed deliveries that a gateway has repeated by itself.
@@ -228,7 +240,7 @@ impl QueueState {
     /// Acknowledges the delivery with this pop time and returns its in-flight entry.
     pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<InFlight, InvalidHandle> {
         let inflight = self.find(offset, popped_ms)?;
-        if inflight.orderly && !inflight.grouped && offset > self.committed() {
+        if inflight.orderly && inflight.holder.is_none() && offset > self.committed() {
             self.set(offset, Some(InFlight { acked: true, ..inflight }));
         } else {
             self.complete(offset);
@@ -380,17 +392,36 @@ mod tests {
             redeliver: redeliver.to_vec(),
             max_new: 9 - redeliver.len(),
         });
-        state.mark_in_flight(&params("holder:a", 0), &[0], 1);
-        assert_eq!(state.offer(&params("holder:b", 1), 9), open(&[]));
+        state.mark_in_flight(&params("holder:1", 0), &[0], 1);
+        assert_eq!(state.offer(&params("holder:2", 1), 9), open(&[]));
         for offset in [1, 2] {
-            state.mark_in_flight(&params("holder:a", offset as i64), &[offset], offset + 1);
-            state.mark_grouped("holder:a", offset);
+            state.mark_in_flight(&params("holder:1", offset as i64), &[offset], offset + 1);
+            state.mark_grouped(1, offset);
         }
-        state.mark_in_flight(&params("holder:a", 3), &[3], 4);
-        assert_eq!(state.offer(&params("holder:a", 4), 9), open(&[]));
-        assert_eq!(state.offer(&params("holder:b", 11), 9), Offer::default());
-        assert_eq!(state.offer(&params("holder:b", 12), 9), open(&[1, 2]));
+        state.mark_in_flight(&params("holder:1", 3), &[3], 4);
+        assert_eq!(state.offer(&params("holder:1", 4), 9), open(&[]));
+        assert_eq!(state.offer(&params("holder:2", 11), 9), Offer::default());
+        assert_eq!(state.offer(&params("holder:2", 12), 9), open(&[1, 2]));
         [1, 2].into_iter().for_each(|offset| _ = state.ack(offset, offset as i64).unwrap());
-        assert_eq!((state.offer(&params("holder:b", 4), 9), state.in_flight()), (open(&[]), 2));
+        assert_eq!((state.offer(&params("holder:2", 4), 9), state.in_flight()), (open(&[]), 2));
+    }
+
+    #[test]
+    fn a_new_holder_waits_for_the_messages_that_were_not_transferred_to_it() {
+        let mut state = QueueState::new(0);
+        for offset in [0, 1] {
+            state.mark_in_flight(&params("holder:1", 0), &[offset], offset + 1);
+            state.mark_grouped(1, offset);
+        }
+        // The response with the second message was lost, so only the first is renewed.
+        let renewal = ChangeInvisibleTime { invisible_time: 20, suspend: false, renew: true };
+        state.change(0, 0, 5, &renewal).unwrap();
+        assert_eq!(state.offer(&params("holder:2", 10), 9), Offer::default());
+        assert_eq!([7, 0, 0].map(|popped_ms| state.transfer(0, popped_ms, 2)), [false, true, false]);
+        for holder in ["holder:1", "holder:2"] {
+            assert_eq!(state.offer(&params(holder, 9), 9), Offer::default());
+        }
+        assert_eq!(state.offer(&params("holder:1", 10), 9), Offer::default());
+        assert_eq!(state.offer(&params("holder:2", 10), 9), Offer { redeliver: vec![1], max_new: 8 });
     }
 }

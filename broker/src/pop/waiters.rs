@@ -30,7 +30,7 @@ pub(super) struct WaitParams {
     pub orderly: bool,
     pub is_pop: bool,
     /// Holders can read different queues, so one cannot watch them for another.
-    pub holder: Option<String>,
+    pub holder: Option<u32>,
     pub expression: String,
 }
 

@@ -46,7 +46,7 @@ impl InFlightMessage {
         suspend: bool,
         deadline: Instant,
     ) -> Result<String> {
-        self.change(cluster, invisible_ms, ("suspend", &suspend.to_string()), deadline).await
+        self.change(cluster, invisible_ms, &[("suspend", &suspend.to_string())], deadline).await
     }
 
     /// Returns the message after `failures` failed deliveries, to be redelivered after `delay`. Apache's brokers count
@@ -58,7 +58,7 @@ impl InFlightMessage {
         failures: u32,
         deadline: Instant,
     ) -> Result<()> {
-        self.change(cluster, delay.as_millis() as i64, ("failures", &failures.to_string()), deadline)
+        self.change(cluster, delay.as_millis() as i64, &[("failures", &failures.to_string())], deadline)
             .await
             .map(drop)
     }
@@ -67,11 +67,11 @@ impl InFlightMessage {
         &self,
         cluster: &Cluster,
         invisible_ms: i64,
-        flag: (&str, &str),
+        extra_fields: &[(&str, &str)],
         deadline: Instant,
     ) -> Result<String> {
         let invisible = invisible_ms.to_string();
-        let fields = [("invisibleTime", &*invisible), flag];
+        let fields = [&[("invisibleTime", &*invisible)], extra_fields].concat();
         let response =
             self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &fields, deadline).await?;
         let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(ResponseError::internal)?;
@@ -87,9 +87,19 @@ impl InFlightMessage {
     }
 
     /// Keeps the message invisible for `time` from now, and replaces its handle. With Gantry's brokers, the old handle
-    /// stays valid too.
-    pub async fn renew(&mut self, cluster: &Cluster, time: Duration, deadline: Instant) -> Result<()> {
-        self.handle = self.change(cluster, time.as_millis() as i64, ("renew", "true"), deadline).await?;
+    /// stays valid too, and a message that a holder has popped is transferred to `holder`.
+    pub async fn renew(
+        &mut self,
+        cluster: &Cluster,
+        time: Duration,
+        holder: Option<u32>,
+        deadline: Instant,
+    ) -> Result<()> {
+        let holder = holder.map(|holder| holder.to_string());
+        let fields = Vec::from_iter(
+            holder.as_deref().map(|holder| ("holder", holder)).into_iter().chain([("renew", "true")]),
+        );
+        self.handle = self.change(cluster, time.as_millis() as i64, &fields, deadline).await?;
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use crate::names::{DLQ_PREFIX, RETRY_PREFIX};
 
 /// The revive queue in the handles of orderly pops.
 pub const ORDERLY: i32 = 999;
-/// Prefix of the attempt id with which a gateway keeps message groups in order, a Gantry extension.
+/// Prefix of the attempt id with which a gateway keeps message groups in order, a Gantry extension. A `u32` follows.
 pub const HOLDER_PREFIX: &str = "holder:";
 /// Maximum number of messages per pop.
 pub const MAX_MESSAGES: i32 = 32;

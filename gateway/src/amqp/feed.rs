@@ -121,11 +121,6 @@ impl Feed {
         self.state.lock().inboxes.len()
     }
 
-    /// Returns whether a consumer has unsettled messages of a message group.
-    pub fn has_claims(&self) -> bool {
-        self.state.lock().has_claims()
-    }
-
     /// Returns the number of a new reader.
     pub fn add_reader(&self) -> usize {
         let mut state = self.state.lock();

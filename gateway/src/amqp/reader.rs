@@ -4,8 +4,7 @@
 //! Long polling and fetching are separate requests. A suspended pop could not be cancelled when its consumer leaves,
 //! and would hide messages from other consumers.
 //!
-//! A pop names its *holder*. While a message with a message group is in flight, the broker gives the messages of its queue
-//! to no other holder. A reader changes its name when it no longer has all messages that were popped under that name.
+//! A pop names its [`Holder`]. A reader changes that name when it no longer has all messages that were popped under it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,7 +33,7 @@ use super::feed::{Demand, Feed, Message};
 use super::message::Stored;
 use super::terminus::{Kind, Subscription};
 use crate::Protocol;
-use crate::in_flight::{InFlightGuard, Location};
+use crate::in_flight::{Holder, InFlightGuard, Location};
 use crate::state::Gateway;
 
 /// The group used for pulls. It exists on every broker, and no offsets are committed for it.
@@ -65,13 +64,14 @@ impl Reader {
     /// Runs until the feed ends. Not cancel safe: popped messages would stay invisible.
     pub async fn run(mut self, number: usize) {
         let (feed, mut waiting) = (self.feed.clone(), None);
-        let (mut demand, id, mut lost_responses) =
-            (feed.demand.subscribe(), client::message::unique_key(), 0_u64);
+        let (mut demand, mut holder, mut epoch) = (feed.demand.subscribe(), Holder::random(), 0);
         loop {
             let fetch_guard = feed.fetch_lock.lock().await;
             let wanted = demand.wait_for(|now| now.messages > 0 || now.is_closed).await.ok().map(|now| *now);
             let Some(wanted) = wanted.filter(|wanted| !wanted.is_closed) else { break };
-            let holder = format!("{HOLDER_PREFIX}{id}-{}-{lost_responses}", wanted.epoch);
+            if std::mem::replace(&mut epoch, wanted.epoch) != wanted.epoch {
+                holder = Holder::random();
+            }
             let fetched = {
                 // A master that does not respond must not keep the other readers from fetching.
                 let mut fetch = Box::pin(self.fetch(wanted, &holder));
@@ -87,25 +87,18 @@ impl Reader {
                 Ok(false) => wanted.probe,
                 // Consumers do not wait for an unavailable broker, and it is not fetched from until it responds again.
                 Err(error) => {
-                    if error.code == Code::ProxyTimeout && feed.has_claims() {
-                        // A new name would be locked out by the messages that the old one holds. So the name stays, and
-                        // the messages of a lost response expire before later ones are fetched.
-                        feed.on_empty(number, u64::MAX);
-                        let expiry = Instant::now() + self.gateway.config.amqp_invisible_time;
-                        while feed.has_claims() && !demand.borrow().is_closed && Instant::now() < expiry {
-                            sleep(RETRY_DELAY).await;
-                        }
+                    if error.code == Code::ProxyTimeout {
+                        holder.rename();
                     }
-                    lost_responses += u64::from(error.code == Code::ProxyTimeout && !feed.has_claims());
                     self.pause(&error).await;
                     u64::MAX
                 }
             };
             feed.on_empty(number, probe);
             // A long poll under an earlier name does not watch the queues that the current one holds.
-            waiting.take_if(|(name, _)| *name != holder && probe != u64::MAX);
-            let (_, wait) =
-                waiting.get_or_insert_with(|| (holder.clone(), tokio::spawn(self.clone().wait(holder))));
+            let name = holder.name();
+            waiting.take_if(|(earlier, _)| *earlier != name && probe != u64::MAX);
+            let (_, wait) = waiting.get_or_insert_with(|| (name, tokio::spawn(self.clone().wait(name))));
             tokio::select! {
                 _ = wait => waiting = None,
                 _ = demand.wait_for(|now| now.probe > probe || now.is_closed) => {}
@@ -118,7 +111,7 @@ impl Reader {
     }
 
     /// Fetches messages into the feed. Returns whether more may be available.
-    async fn fetch(&mut self, wanted: Demand, holder: &str) -> Result<bool> {
+    async fn fetch(&mut self, wanted: Demand, holder: &Holder) -> Result<bool> {
         self.bytes.try_acquire(0)?;
         let max_messages = wanted.messages.min(MAX_MESSAGES as usize);
         let missing = self.feed.missing_records(max_messages.min(MAX_RELOADS));
@@ -129,10 +122,10 @@ impl Reader {
         if self.position.is_none() {
             self.refresh_max_retries().await?;
         }
-        let response = self.request(max_messages as i32, Duration::ZERO, holder).await?;
+        let response = self.request(max_messages as i32, Duration::ZERO, holder.name()).await?;
         let has_more = match response.code {
             ResponseCode::SUCCESS => {
-                self.add_to_feed(&response, wanted.epoch).map(|()| !response.body.is_empty())?
+                self.add_to_feed(&response, wanted.epoch, holder).map(|()| !response.body.is_empty())?
             }
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
@@ -167,7 +160,7 @@ impl Reader {
         Ok(())
     }
 
-    fn add_to_feed(&self, response: &Response, epoch: u64) -> Result<()> {
+    fn add_to_feed(&self, response: &Response, epoch: u64, holder: &Holder) -> Result<()> {
         let Subscription { topic, group, selector, tag, .. } = &self.feed.subscription;
         let broker = Arc::<str>::from(&*self.broker);
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
@@ -190,6 +183,7 @@ impl Reader {
                     &self.bytes,
                     InFlightMessage { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
                     location,
+                    Some(holder.clone()),
                 )
             });
             // Brokers compare only the hash of a tag.
@@ -211,13 +205,13 @@ impl Reader {
     }
 
     /// Long-polls until messages may be available.
-    async fn wait(self, holder: String) {
+    async fn wait(self, holder: u32) {
         // Each request of a `JmsTemplate` has its own temporary queue, whose last long poll outlives it.
         let is_brief = self.is_removable() || self.feed.subscription.tag.is_some();
         let time = if is_brief { SUBSCRIPTION_LONG_POLL } else { LONG_POLL };
         while !self.feed.demand.borrow().is_closed {
             let earliest = Instant::now() + RETRY_DELAY;
-            match self.request(1, time, &holder).await {
+            match self.request(1, time, holder).await {
                 Ok(response)
                     if response.code == ResponseCode::PULL_RETRY_IMMEDIATELY
                         && self.feed.subscription.tag.is_some() =>
@@ -249,7 +243,7 @@ impl Reader {
     }
 
     /// Sends a pull or pop. With a nonzero `wait`, it only long-polls and consumes nothing.
-    async fn request(&self, max_messages: i32, wait: Duration, holder: &str) -> Result<Response> {
+    async fn request(&self, max_messages: i32, wait: Duration, holder: u32) -> Result<Response> {
         let (Subscription { topic, group, tag, .. }, config) =
             (&self.feed.subscription, &self.gateway.config);
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
@@ -282,7 +276,7 @@ impl Reader {
             exp_type: None,
             exp: None,
             order: false,
-            attempt_id: Some(holder.into()),
+            attempt_id: Some(format!("{HOLDER_PREFIX}{holder}").into()),
         };
         let code = if wait.is_zero() { RequestCode::POP_MESSAGE } else { RequestCode::NOTIFICATION };
         Ok(master.call(Request::new(code, &pop).charged_to(self.bytes.caller()), deadline).await?)

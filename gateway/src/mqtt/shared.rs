@@ -249,7 +249,7 @@ impl Readers {
             };
             self.load.send_modify(|load| load.popped += 1);
             let popped = Box::new(Popped {
-                guard: Some(InFlightGuard::new(&self.gateway, &self.bytes, message, location)),
+                guard: Some(InFlightGuard::new(&self.gateway, &self.bytes, message, location, None)),
                 load: self.load.clone(),
             });
             let envelope = Envelope::read(topic, record.properties);

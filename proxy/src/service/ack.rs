@@ -93,7 +93,8 @@ impl<'a> Consumer<'a> {
         // Another proxy may have renewed the message. A renewal by zero returns the current handle and changes nothing.
         if handle.is_expired(now_ms())
             && Box::pin(call.proxy().presence.is_supported_by(handle.broker_name, call.deadline)).await?
-            && let Err(error) = Box::pin(popped.renew(call.cluster(), Duration::ZERO, call.deadline)).await
+            && let Err(error) =
+                Box::pin(popped.renew(call.cluster(), Duration::ZERO, None, call.deadline)).await
             && matches!(error.code, Code::ProxyTimeout | Code::TooManyRequests)
         {
             return Err(error);

@@ -125,10 +125,6 @@ impl State {
             .collect()
     }
 
-    pub fn has_claims(&self) -> bool {
-        self.claims.values().any(|claim| claim.strong_count() > 0)
-    }
-
     pub fn wake_all(&self) {
         self.inboxes.values().for_each(|inbox| inbox.wake.notify_one());
     }

@@ -6,6 +6,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 /** Order after failures, and message groups. */
 public class Order extends Checks {
     private static final String NO_PREFETCH = "?jms.prefetchPolicy.all=0";
+    /** How long a gateway waits for the response to a pop. */
+    private static final long POP_TIMEOUT_MS = 10_000;
 
     public void aRollbackKeepsTheOrder() throws Exception {
         send(numbers(6));
@@ -132,6 +134,24 @@ public class Order extends Checks {
         ask("freeze doomed");
         openWhenFree(A + "?jms.clientID=frozen");
         ask("kill doomed");
+    }
+
+    /** The broker serves the pop after the gateway has stopped waiting for it, so that message stays invisible. */
+    public void aGroupContinuesInOrderAfterALostPopResponse() throws Exception {
+        JMSContext jms = open(System.getProperty("patient") + NO_PREFETCH, Session.CLIENT_ACKNOWLEDGE);
+        Destination stalled = jms.createQueue("Stalled");
+        numbers(3).forEach(text -> jms.createProducer().setProperty("JMSXGroupID", "order 1").send(stalled, text));
+        JMSConsumer consumer = jms.createConsumer(stalled);
+        equal(numbers(1), texts(consumer, 1));
+        var rest = new FutureTask<>(() -> texts(consumer, 2));
+        ask("stalling freeze 0");
+        try {
+            new Thread(rest).start();
+            Thread.sleep(POP_TIMEOUT_MS + 2000);
+        } finally {
+            ask("stalling recover 0");
+        }
+        equal(numbers(3).subList(1, 3), rest.get());
     }
 
     private JMSContext openWhenFree(String url) throws Exception {
