@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use frontend::budget::Budget;
 use protocol::message::NewRecord;
 
 use super::dispatch::{MAX_REFUSED, MAX_SKIPPED};
 use super::*;
+use crate::amqp::message::Sections;
 use crate::amqp::terminus::Kind;
 
 const DELAY: Duration = Duration::from_secs(1);
@@ -151,6 +153,24 @@ fn a_selector_picks_a_later_message_of_a_group() {
     state.add(records.iter().map(|record| fetched(record)).collect(), 0);
     let taken = take(&mut state, id, Instant::now());
     assert_eq!(Vec::from_iter(taken.iter().map(|message| &message.record)), [&records[1]]);
+}
+
+#[test]
+fn a_message_that_expires_after_a_selector_has_skipped_it_is_dropped() {
+    // An AMQP header with a time to live of 1 ms. The records were born in 1970.
+    let header = Bytes::from_static(&[0x00, 0x53, 0x70, 0xc0, 5, 3, 0x40, 0x40, 0x52, 1]);
+    let expiring = Sections::read(&header).unwrap().to_outgoing(&header, 0).unwrap();
+    let records = [record_with(&expiring.properties), record_with("")];
+    let (now, mut state) = (Instant::now(), State::default());
+    let id = state.add_inbox(Arc::default(), Selector::parse("color = 'blue'").unwrap());
+    state.set_capacity(id, 2);
+    state.add(
+        records.iter().map(|record| Message { unselected_by: vec![id], ..fetched(record) }).collect(),
+        0,
+    );
+    assert!(take(&mut state, id, now).is_empty());
+    state.release_idle(now);
+    assert_eq!(Vec::from_iter(state.ready.values().map(|message| &message.record)), [&records[1]]);
 }
 
 #[test]
