@@ -230,10 +230,11 @@ fn serve_outage(cluster: &Cluster, request: &[&str]) -> String {
     match *request {
         ["groups", topic] => return routed_groups(cluster, topic).to_string(),
         ["topic", name, group, perm] => put_topic(cluster, group.parse().unwrap(), name, perm),
-        ["group", name, group] => {
+        ["subscribed", name, group] => {
             let code = RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG;
             let response = call(cluster, group.parse().unwrap(), code, &[("group", name)], "");
-            return (response.code == ResponseCode::SUCCESS).to_string();
+            // A heartbeat creates the consumer group too, but without this attribute.
+            return String::from_utf8_lossy(&response.body).contains("jms.subscription").to_string();
         }
         ["stored", topic, group] => {
             let end = |queue: u32| {

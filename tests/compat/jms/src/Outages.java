@@ -103,7 +103,7 @@ public class Outages extends Checks {
         until("the new topic to reach the broker group", () -> ask("automatic groups " + fault + "-new").equals("2"));
         // The name servers omit a killed broker group, so there the subscription waits for its next consumer.
         if (fault.equals("freeze")) {
-            until("the idle subscription to reach the broker group", () -> ask("automatic group jms-durable-freeze-here%%away " + group).equals("true"));
+            until("the idle subscription to reach the broker group", () -> ask("automatic subscribed jms-durable-freeze-here%%away " + group).equals("true"));
         }
         Set<String> after = sendUntilStoredIn(group, producers, "after");
         backlogs.put(here.createSharedDurableConsumer(topic, "away"), during);
