@@ -16,7 +16,7 @@ const SECOND: &str = "second-operator";
 pub fn two(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest::named("twice");
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
-    let second = Second::install(kube);
+    let second = Second::install(kube, namespace);
     let note = until("the second operator reports that it ignores the cluster", LONG, || {
         let events = kube.list(&format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"));
         let found = events.iter().find(|event| event["reason"] == "OtherOperator");
@@ -25,6 +25,9 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
     assert!(note.contains(&format!("operated by {SYSTEM}/gantry-operator")), "{note}");
     let logs = kube.ctl(&format!("logs -n {SYSTEM} -l app.kubernetes.io/instance={SECOND} --tail=-1"));
     assert!(logs.contains("leaves it alone"), "the log of the second operator: {logs}");
+    let is_foreign =
+        |line: &&str| line.contains("leaves it alone") && !line.contains(&format!("{namespace}/"));
+    assert_eq!(logs.lines().find(is_foreign), None, "the second operator sees another scenario's cluster");
     cluster.scale(2);
     cluster.until_settled(LONG);
     load.until("the new group takes messages", LONG, |ledger| ledger.acknowledged_by("twice-broker-1") > 50);
@@ -54,10 +57,12 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
 struct Second;
 
 impl Second {
-    fn install(kube: &Kube) -> Second {
+    /// It watches only `namespace`. Otherwise it could claim a new cluster of a concurrent scenario, which would then
+    /// have no operator for five minutes after this one is uninstalled.
+    fn install(kube: &Kube, namespace: &str) -> Second {
         helm(&format!(
             "upgrade --install {SECOND} charts/gantry-operator -n {SYSTEM} --set crds.enabled=false \
-             --set image.prefix={PREFIX}"
+             --set image.prefix={PREFIX} --set watch.mode=List --set watch.namespaces[0]={namespace}"
         ));
         kube.ctl(&format!("rollout status -n {SYSTEM} deployment/{SECOND} --timeout=120s"));
         Second
