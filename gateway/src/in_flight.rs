@@ -62,8 +62,8 @@ impl Holder {
         self.0.load(Relaxed)
     }
 
-    /// Takes a new name after a pop without a response. Renewals transfer the messages that the gateway has. Those of
-    /// the lost response keep the old name, and so close their queues until they expire, however late that pop runs.
+    /// Takes a new name after a pop without a response. Renewals transfer the messages that the gateway has. The grouped
+    /// ones of a lost response keep the old name, and close their queues until they expire, however late that pop runs.
     pub fn rename(&self) {
         self.0.fetch_add(1, Relaxed);
     }

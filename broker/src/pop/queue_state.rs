@@ -16,7 +16,7 @@ pub struct QueueState {
     /// Expired messages that are delivered again from this queue, not from a retry topic.
     requeued: BTreeSet<u64>,
     /// Attempt id of the orderly pop that got the last batch. Also set while a holder may have grouped messages, so
-    /// that pops of other queues need not search for any.
+    /// that pops can skip the search for them when it is unset.
     attempt_id: Option<String>,
     /// `next` at the last [`QueueState::take_delta`], and the offsets below it that have changed since.
     saved_next: u64,
@@ -162,17 +162,13 @@ impl QueueState {
         let holder = params.holder();
         let redeliver: Vec<u64> = match params.orderly {
             false if holder.is_some() && self.attempt_id.is_some() => {
-                let is_expired = |inflight: &InFlight| inflight.until_ms <= params.now_ms;
-                let mut held = self
-                    .unacked
-                    .values()
-                    .filter(|inflight| inflight.holder.is_some() && !is_expired(inflight));
-                if held.any(|inflight| inflight.holder != holder) {
+                if self.is_held_by_another(holder, params.now_ms) {
                     return Offer::default();
                 }
                 // A grouped message that has expired must not be overtaken before it is requeued.
                 let due = self.unacked.iter().filter(|(offset, inflight)| {
-                    (inflight.holder.is_some() && is_expired(inflight)) || self.requeued.contains(offset)
+                    (inflight.holder.is_some() && inflight.until_ms <= params.now_ms)
+                        || self.requeued.contains(offset)
                 });
                 due.map(|(offset, _)| *offset).take(max_messages).collect()
             }
@@ -188,6 +184,12 @@ impl QueueState {
             true => unfinished(),
         };
         Offer { max_new: max_messages - redeliver.len(), redeliver }
+    }
+
+    fn is_held_by_another(&self, holder: Option<u32>, now_ms: i64) -> bool {
+        self.unacked
+            .values()
+            .any(|other| other.holder.is_some() && other.holder != holder && other.until_ms > now_ms)
     }
 
     /// Marks `offsets` as in flight and advances to `next`. Messages that a filter skipped count as done. Returns the
@@ -261,6 +263,14 @@ impl QueueState {
         let (invisible_ms, suspended) = (to.invisible_time, to.suspend);
         if to.renew && old.orderly && old.changed {
             // The consumer has chosen its own time through another proxy, which must not be overwritten.
+            return Err(InvalidHandle::Superseded);
+        }
+        if to.renew
+            && old.holder.is_some()
+            && old.until_ms <= now_ms
+            && self.is_held_by_another(old.holder, now_ms)
+        {
+            // Otherwise two holders could keep the queue from each other indefinitely.
             return Err(InvalidHandle::Superseded);
         }
         if to.renew && (invisible_ms <= 0 || now_ms.saturating_add(invisible_ms) <= old.until_ms) {
@@ -423,5 +433,18 @@ mod tests {
         }
         assert_eq!(state.offer(&params("holder:1", 10), 9), Offer::default());
         assert_eq!(state.offer(&params("holder:2", 10), 9), Offer { redeliver: vec![1], max_new: 8 });
+    }
+
+    #[test]
+    fn an_expired_message_is_not_renewed_after_another_holder_has_taken_its_queue() {
+        let mut state = QueueState::new(0);
+        state.mark_in_flight(&params("holder:1", 0), &[0, 1], 2);
+        [0, 1].into_iter().for_each(|offset| state.mark_grouped(1, offset));
+        let renewal = ChangeInvisibleTime { invisible_time: 20, suspend: false, renew: true };
+        assert!(state.clone().change(1, 0, 11, &renewal).is_ok());
+        state.mark_in_flight(&params("holder:2", 10), &[0], 2);
+        state.mark_grouped(2, 0);
+        assert_eq!(state.change(1, 0, 11, &renewal), Err(InvalidHandle::Superseded));
+        assert_eq!(state.offer(&params("holder:2", 12), 1).redeliver, [1]);
     }
 }

@@ -87,7 +87,7 @@ impl InFlightMessage {
     }
 
     /// Keeps the message invisible for `time` from now, and replaces its handle. With Gantry's brokers, the old handle
-    /// stays valid too, and a message that a holder has popped is transferred to `holder`.
+    /// stays valid too, and a grouped message that a holder has popped is transferred to `holder`.
     pub async fn renew(
         &mut self,
         cluster: &Cluster,

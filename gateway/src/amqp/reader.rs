@@ -4,7 +4,7 @@
 //! Long polling and fetching are separate requests. A suspended pop could not be cancelled when its consumer leaves,
 //! and would hide messages from other consumers.
 //!
-//! A pop names its [`Holder`]. A reader changes that name when it no longer has all messages that were popped under it.
+//! A pop names its [`Holder`]. A reader changes that name when it may lack messages that were popped under it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -97,7 +97,7 @@ impl Reader {
             feed.on_empty(number, probe);
             // A long poll under an earlier name does not watch the queues that the current one holds.
             let name = holder.name();
-            waiting.take_if(|(earlier, _)| *earlier != name && probe != u64::MAX);
+            waiting.take_if(|(earlier, _)| *earlier != name);
             let (_, wait) = waiting.get_or_insert_with(|| (name, tokio::spawn(self.clone().wait(name))));
             tokio::select! {
                 _ = wait => waiting = None,
