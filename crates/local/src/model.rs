@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use manifest::cluster::ClusterStatus;
 use manifest::versions::CURRENT;
 use manifest::{BrokerRole, Problems, Role, Validated};
 use members::issue::{IssueError, fill};
@@ -60,6 +61,16 @@ pub(crate) struct Converged {
     pub(crate) deleted_stores: Vec<String>,
     /// Whether anything was written.
     pub(crate) wrote: bool,
+}
+
+/// Returns the status fields that change without a step and that later plans read, so a crash must not lose them. The
+/// other fields, such as a slave's lag, change too often to be saved each time.
+fn durable_fields(status: &ClusterStatus) -> impl PartialEq {
+    (
+        (&status.version, &status.brokers.durability, &status.brokers.mqtt_home_group),
+        (&status.last_failover, &status.lossy_failover),
+        status.archive.as_ref().map(|archive| &archive.missing_groups),
+    )
 }
 
 /// The user-facing reasons why a manifest is rejected.
@@ -164,7 +175,9 @@ impl ClusterModel {
                     converged.done.push((event, step.reason.clone()));
                 }
             }
-            self.persisted.kubernetes.cluster.status = plan.status.clone();
+            let before =
+                std::mem::replace(&mut self.persisted.kubernetes.cluster.status, plan.status.clone());
+            converged.wrote |= durable_fields(&before) != durable_fields(&plan.status);
             converged.plan = plan;
             // Create and delete pods only once nothing else changes, so that a new pod gets the final settings.
             let wrote = wrote || self.run_workload_controllers();

@@ -271,6 +271,24 @@ fn stores_without_a_state_file_are_adopted() {
 }
 
 #[test]
+fn a_status_field_that_later_plans_read_is_written_without_a_step() {
+    let mut fixture = Fixture::new(manifest(&[]));
+    fixture.reconcile_until_ready();
+    let (mut statuses, now) = (fixture.statuses(), at(fixture.second));
+    fixture.model.converge(&statuses, now);
+    assert!(!fixture.model.converge(&statuses, now).wrote);
+
+    for response in statuses.members.values_mut() {
+        let Observation::Known(broker) = response else { continue };
+        broker.has_mqtt_journal = true;
+    }
+    assert!(fixture.model.converge(&statuses, now).wrote, "the MQTT home group");
+    fixture.model.persisted.kubernetes.cluster.status.version = None;
+    assert!(fixture.model.converge(&statuses, now).wrote, "the version");
+    assert!(!fixture.model.converge(&statuses, now).wrote);
+}
+
+#[test]
 fn newer_state_format_is_rejected() {
     let error = PersistedState::decode("{\"format\": 2, \"other\": true}").unwrap_err();
     assert_eq!(error.to_string(), "has format 2, this gantry supports format 1");
