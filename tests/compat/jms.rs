@@ -78,10 +78,7 @@ fn jms_clients_work_unmodified() {
     });
     let [c, d] =
         [(); 2].map(|()| Gateway::start(&automatic.name_server(0), &[("handshakeTimeoutMillis", "120000")]));
-    let patient = Gateway::start(
-        &stalling.name_server(0),
-        &[("amqpInvisibleTimeMillis", "30000"), ("handshakeTimeoutMillis", "120000")],
-    );
+    let patient = Gateway::start(&stalling.name_server(0), &[("handshakeTimeoutMillis", "120000")]);
 
     let plain = [
         ("c", &c),

@@ -125,9 +125,11 @@ pub fn dispatch(
         }
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
             let (context, message) = (broker.pop_context(), decode(frame)?);
-            ack::count_failures(&context, &message, frame.header.ext.get("failures").as_deref());
-            ack::transfer(&context, &message, frame.header.ext.get("holder").as_deref());
-            ack::change_response(ack::change(&context, &message, &decode(frame)?, now_ms()))
+            let extensions = ack::Extensions {
+                failures: frame.header.ext.get("failures").and_then(|count| count.parse().ok()),
+                holder: frame.header.ext.get("holder").and_then(|name| name.parse().ok()),
+            };
+            ack::change_response(ack::change(&context, &message, &decode(frame)?, extensions, now_ms()))
         }
         RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,
         RequestCode::NOTIFICATION => polling::notification(&broker.pop_context(), &decode(frame)?)?,

@@ -51,17 +51,36 @@ pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), Resp
     Ok(())
 }
 
+/// Gantry's extensions of a change of invisible time.
+#[derive(Default)]
+pub struct Extensions {
+    /// How many attempts the delivery counts as.
+    pub failures: Option<i32>,
+    /// The holder that has the message now.
+    pub holder: Option<u32>,
+}
+
 /// Sets when a message becomes visible again.
 pub fn change(
     context: &PopContext<'_>,
     r: &AckMessage<'_>,
     to: &ChangeInvisibleTime,
+    extensions: Extensions,
     now_ms: i64,
 ) -> Result<ChangeInvisibleTimeReply, ResponseError> {
     let (handle, subscription) = find(context, r)?;
     let mut state = subscription.lock();
     let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| not_in_flight(r))?;
-    let changed = slot.queue_state.change(r.offset as u64, handle.popped_ms, now_ms, to);
+    let offset = r.offset as u64;
+    if let Some(failures @ 2..) = extensions.failures {
+        slot.queue_state.add_attempts(offset, handle.popped_ms, failures - 1);
+    }
+    if let Some(holder) = extensions.holder
+        && slot.queue_state.transfer(offset, handle.popped_ms, holder)
+    {
+        context.pop.polling.wake(subscription.origin(), &subscription.group);
+    }
+    let changed = slot.queue_state.change(offset, handle.popped_ms, now_ms, to);
     let inflight = changed.map_err(|_| not_in_flight(r))?;
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
     let invisible_time = inflight.until_ms - inflight.popped_ms;
@@ -70,27 +89,6 @@ pub fn change(
         invisible_time,
         revive_qid: handle.revive_queue,
     })
-}
-
-/// Applies `failures`, Gantry's extension of a change of invisible time: how many attempts the delivery counts as.
-pub fn count_failures(context: &PopContext<'_>, r: &AckMessage<'_>, failures: Option<&str>) {
-    if let Some(failures @ 2..) = failures.and_then(|count| count.parse::<i32>().ok())
-        && let Ok((handle, subscription)) = find(context, r)
-        && let Some(slot) = subscription.lock().slots.get_mut(&(r.queue_id as u32))
-    {
-        slot.queue_state.add_attempts(r.offset as u64, handle.popped_ms, failures - 1);
-    }
-}
-
-/// Applies `holder`, Gantry's extension of a change of invisible time: the holder that has the message now.
-pub fn transfer(context: &PopContext<'_>, r: &AckMessage<'_>, holder: Option<&str>) {
-    if let Some(holder) = holder.and_then(|holder| holder.parse().ok())
-        && let Ok((handle, subscription)) = find(context, r)
-        && let Some(slot) = subscription.lock().slots.get_mut(&(r.queue_id as u32))
-        && slot.queue_state.transfer(r.offset as u64, handle.popped_ms, holder)
-    {
-        context.pop.polling.wake(subscription.origin(), &subscription.group);
-    }
 }
 
 /// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error

@@ -194,7 +194,14 @@ impl Fixture {
 
     pub fn change(&self, got: &Delivery, invisible_time: i64, suspend: bool) -> Option<Delivery> {
         let to = ChangeInvisibleTime { invisible_time, suspend, renew: false };
-        let new = ack::change(&self.broker.pop_context(), &got.request(), &to, self.now).ok()?;
+        let new = ack::change(
+            &self.broker.pop_context(),
+            &got.request(),
+            &to,
+            ack::Extensions::default(),
+            self.now,
+        )
+        .ok()?;
         let handle = Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() };
         Some(Delivery { handle: handle.to_string(), ..got.clone() })
     }
@@ -202,7 +209,14 @@ impl Fixture {
     /// Returns when the message becomes visible.
     pub fn renew(&self, got: &Delivery, invisible_time: i64) -> Option<i64> {
         let to = ChangeInvisibleTime { invisible_time, suspend: false, renew: true };
-        let new = ack::change(&self.broker.pop_context(), &got.request(), &to, self.now).ok()?;
+        let new = ack::change(
+            &self.broker.pop_context(),
+            &got.request(),
+            &to,
+            ack::Extensions::default(),
+            self.now,
+        )
+        .ok()?;
         Some(new.pop_time + new.invisible_time)
     }
 
