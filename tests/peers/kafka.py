@@ -20,6 +20,7 @@ class Kafka(Side):
             process.finish()
         for file in files:
             self.start_broker([*java, "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "kafka.Kafka", file])
+        self.java_servers = self.brokers
         for member in range(self.copies):
             self.until("a broker", lambda: exchange(self.port(member), header(API_VERSIONS, 0)))
         self.until("the topic", lambda: self.create_topic() and self.stored() == 0)
@@ -33,6 +34,10 @@ class Kafka(Side):
             "log.dirs": self.folder / f"store{member}", "min.insync.replicas": self.copies,
             # With the default of 64 KiB, a full fetch over loopback waits for a delayed ACK.
             "replica.socket.receive.buffer.bytes": -1,
+            # A suspended broker must not be fenced or leave the in-sync replicas.
+            "broker.session.timeout.ms": 3_600_000, "replica.lag.time.max.ms": 3_600_000,
+            # The defaults need three brokers, and delay every new group by 3 s.
+            "offsets.topic.replication.factor": self.copies, "offsets.topic.num.partitions": 1, "group.initial.rebalance.delay.ms": 0,
         } | ({"log.flush.interval.messages": 1} if self.syncs else {})
 
     def partitions(self):
@@ -49,6 +54,8 @@ class Kafka(Side):
 
     def generator(self, load):
         settings = {"bootstrap.servers": f"{HOST}:{self.port(0)}", "acks": "all"}
+        # Sends must not time out while the generator is suspended.
+        settings |= {"request.timeout.ms": 3_600_000, "delivery.timeout.ms": 7_200_000, "max.block.ms": 3_600_000}
         if load == "single":
             # Idempotence allows only 5 requests in flight.
             settings |= {"batch.size": 0, "linger.ms": 0, "enable.idempotence": "false", "buffer.memory": 4 << 20,
@@ -59,13 +66,16 @@ class Kafka(Side):
                 "--num-records", 10**9, "--throughput", -1, "--payload-file", "body",
                 "--command-config", self.properties("producer", settings)]
 
-    def stored(self):
+    def driver(self):
+        return class_path("kafka"), "KafkaDriver", f"{HOST}:{self.port(0)}", TOPIC
+
+    def offsets(self):
         latest = b"".join(struct.pack(">iq", n, -1) for n in range(self.partitions()))
         answer = exchange(self.port(0), header(LIST_OFFSETS, 1) + ints(-1) + ONE_TOPIC + ints(self.partitions()) + latest)
-        _, errors, _, offsets = zip(*struct.iter_unpack(">ihqq", answer[8 + len(ONE_TOPIC):]))
+        _, errors, _, offsets = zip(*sorted(struct.iter_unpack(">ihqq", answer[8 + len(ONE_TOPIC):])))
         if any(errors):
             raise OSError(f"ListOffsets was refused with {errors}")
-        return sum(offsets)
+        return offsets
 
 
 def header(key, version):

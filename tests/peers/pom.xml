@@ -23,6 +23,12 @@
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>${peer}</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>jnats</id>
+      <dependencies>
+        <dependency><groupId>io.nats</groupId><artifactId>jnats</artifactId><version>${peer}</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
   <build>
     <directory>${folder}/target</directory>

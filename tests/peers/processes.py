@@ -1,5 +1,7 @@
 """The processes and files of one side: pinned, measured through procfs, and gone afterwards."""
 
+import contextlib
+import dataclasses
 import os
 import re
 import socket
@@ -11,16 +13,38 @@ CPUS = sorted(os.sched_getaffinity(0))
 BROKER_CPU, LOAD_CPU = CPUS[0], CPUS[-1]
 HOST = "127.0.0.1"
 START_SECONDS = 300
+# From the first message of a warm client to the measured interval.
+SETTLE_SECONDS = 1
+PORTS_PER_SIDE = 18
+
+
+@dataclasses.dataclass
+class Reading:
+    """Counters at one moment, or their growth over an interval. The last five are CPU seconds."""
+
+    seconds: float = 0
+    messages: int = 0
+    brokers: float = 0
+    compilers: float = 0
+    client: float = 0
+    client_compilers: float = 0
+    machine: float = 0
+
+    def __add__(self, other):
+        return Reading(*(a + b for a, b in zip(dataclasses.astuple(self), dataclasses.astuple(other))))
+
+    def __sub__(self, other):
+        return Reading(*(a - b for a, b in zip(dataclasses.astuple(self), dataclasses.astuple(other))))
 
 
 class Process:
-    def __init__(self, folder, name, cpu, command):
+    def __init__(self, folder, name, cpu, command, stdout=None):
         self.name, self.log = name, folder / f"{name}.log"
         # No saved context or variable of the user's may lead a client to another server.
         variables = {"PATH": os.environ["PATH"], "HOME": str(folder)}
         with self.log.open("w") as log:
             self.child = subprocess.Popen(["taskset", "-c", str(cpu), *map(str, command)], cwd=folder, env=variables,
-                                          stdin=subprocess.PIPE, stdout=log, stderr=log)
+                                          stdin=subprocess.PIPE, stdout=stdout or log, stderr=log)
 
     def said(self):
         return self.log.read_text(errors="replace")
@@ -38,8 +62,17 @@ class Process:
         self.child.wait()
 
     def cpu_seconds(self):
-        fields = Path(f"/proc/{self.child.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """Reads the clock that clock_getcpuclockid(3) returns, because /proc/PID/stat counts in steps of 10 ms."""
+        return time.clock_gettime(~self.child.pid << 3 | 2)
+
+    def compiler_seconds(self):
+        """The CPU time of a JVM's JIT compiler threads."""
+        nanoseconds = 0
+        for task in Path(f"/proc/{self.child.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if "CompilerThre" in (task / "comm").read_text():
+                    nanoseconds += int((task / "schedstat").read_text().split()[0])
+        return nanoseconds / 1e9
 
     def memory_mib(self):
         """Leaves out mapped files: they are page cache, which the other brokers use too."""
@@ -47,31 +80,70 @@ class Process:
 
 
 class Side:
-    """A product under one profile. A subclass has start(), generator(load) and stored()."""
+    """A product under one profile. A subclass has start(), generator(load), driver() and offsets()."""
 
     # Of --warm-up, which is for a broker that is a JVM.
     warm_up_share = 1
+    loads = ["single", "batch", "drain", "latency"]
+    # A generator that is a JVM is suspended between rounds, so that it stays warm.
+    keeps_generators = True
 
-    def __init__(self, options, profile, folder, cleanup):
-        self.options, self.folder, self.cleanup = options, folder, cleanup
+    def __init__(self, options, profile, folder, cleanup, first_port):
+        self.options, self.folder, self.cleanup, self.first_port = options, folder, cleanup, first_port
         self.syncs, self.copies = profile == "sync", 2 if profile == "replicated" else 1
-        self.brokers = []
+        self.brokers, self.generators = [], {}
+        # Suspended while the other sides run, because an idle JVM broker takes up to 7 % of a CPU.
+        self.java_servers = []
+        # The offsets at which the latest run of `batch` began, and how many messages it stored.
+        self.backlog = None
+        self.clients = None
 
-    def spawn(self, name, cpu, command):
-        process = Process(self.folder, name, cpu, command)
+    def spawn(self, name, cpu, command, stdout=None):
+        process = Process(self.folder, name, cpu, command, stdout)
         self.cleanup.callback(process.kill)
         return process
 
     def start_broker(self, command):
         self.brokers.append(self.spawn(f"broker{len(self.brokers)}", BROKER_CPU, command))
 
+    def signal_java_servers(self, number):
+        for server in self.java_servers:
+            server.child.send_signal(number)
+
     def failures(self, output):
         """Counts the failed sends that a generator has reported so far."""
         return len(re.findall(r"(?im)^.*(exception|error|timeout)", output))
 
+    def stored(self):
+        return sum(self.offsets())
+
+    def is_idle(self):
+        stored = self.stored()
+        time.sleep(0.2)
+        return self.stored() == stored
+
+    def create_group(self, name, offsets):
+        """For a product whose driver cannot choose where a new group starts."""
+
+    def discard(self):
+        """Frees disk space between rounds, if the product can do that at once."""
+
+    def reading(self, messages, client):
+        # The threads are listed last, because that takes milliseconds.
+        return Reading(time.monotonic(), messages, sum(broker.cpu_seconds() for broker in self.brokers),
+                       client=client.cpu_seconds(), machine=machine_cpu_seconds(),
+                       compilers=sum(broker.compiler_seconds() for broker in self.brokers), client_compilers=client.compiler_seconds())
+
+    def figures(self, interval):
+        seconds, messages, brokers, compilers, client, client_compilers, machine = dataclasses.astuple(interval)
+        # A JVM that has run for hours no longer compiles, so that time is not a cost of the messages.
+        return {"seconds": seconds, "per_second": messages / seconds, "cpu_us": (brokers - compilers) * 1e6 / messages,
+                "jit_share": compilers / brokers, "memory_mib": self.brokers[0].memory_mib(), "generator_cpu": client / seconds,
+                "generator_jit_cpu": client_compilers / seconds, "foreign_cpu": max(0, machine - brokers - client) / seconds / os.cpu_count()}
+
     def port(self, member):
-        """The five ports on either side of it belong to the member too."""
-        return self.options.port + 5 + 11 * member
+        """The two ports below it and the three above belong to the member too."""
+        return self.first_port + 2 + 6 * member
 
     def properties(self, name, settings):
         path = self.folder / f"{name}.properties"
@@ -83,7 +155,16 @@ class Side:
         return ["java", "-cp", class_path, f"-Xms{heap}", f"-Xmx{heap}", "-XX:+UseG1GC", "-XX:-UsePerfData",
                 f"-Duser.home={self.folder}", f"-Djava.io.tmpdir={self.folder}"]
 
-    def until(self, what, attempt, *watched):
+    def compile(self, libraries, *classes):
+        """Returns the class path for running them."""
+        sources = Path(__file__).resolve().with_name("java")
+        if not (self.folder / f"classes/{classes[0]}.class").exists():
+            self.spawn("javac", LOAD_CPU, ["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-Xlint:all,-deprecation,-path,-classfile",
+                                           "-Werror", "-cp", libraries, "-sourcepath", sources, "-d", "classes",
+                                           *(sources / f"{name}.java" for name in classes)]).finish()
+        return f"classes:{libraries}"
+
+    def until(self, what, attempt, *watched, pause=0.2):
         deadline, last = time.monotonic() + START_SECONDS, None
         while time.monotonic() < deadline:
             for process in [*self.brokers, *watched]:
@@ -93,13 +174,13 @@ class Side:
                     return
             except OSError as error:
                 last = error
-            time.sleep(0.2)
+            time.sleep(pause)
         raise RuntimeError(f"waited {START_SECONDS} s for {what}: {last}")
 
 
 def check_ports(first):
     """Otherwise the load could reach a server that is not ours."""
-    for port in range(first, first + 33):
+    for port in range(first, first + PORTS_PER_SIDE):
         try:
             socket.create_server((HOST, port)).close()
         except OSError as error:
