@@ -94,10 +94,14 @@ fn run_replication(bytes: &[u8]) {
 }
 
 fn run_frame(bytes: &[u8]) {
-    let mut rest = bytes;
+    let (mut rest, mut decoder) = (bytes, frame::Decoder::default());
     loop {
-        match frame::decode(rest) {
+        match decoder.decode(rest) {
             frame::Decoded::Frame(view, used) => {
+                let frame::Decoded::Frame(general, _) = frame::decode(rest) else {
+                    panic!("only one parser accepts it")
+                };
+                assert_eq!(format!("{:?}", view.header), format!("{:?}", general.header));
                 assert!(used >= 8 && used <= rest.len(), "used {used} of {}", rest.len());
                 assert!(view.body.len() <= used - 8);
                 visit(&view.header.ext);

@@ -17,16 +17,17 @@ pub enum ExtFields<'a> {
     None,
     /// The text of a JSON object, known to be well formed.
     Json(&'a str),
-    /// The entries of a binary header; their lengths are known to be right.
+    /// The entries of a binary header, or those of a JSON header that the fast path has rewritten. Their lengths are
+    /// known to be right.
     Binary(&'a [u8]),
 }
 
 /// The raw value of a field.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FieldValue<'a> {
-    /// Text of a JSON header.
+    /// Text from the general JSON parser.
     Text(Cow<'a, str>),
-    /// Bytes of a binary header, not yet known to be text.
+    /// Bytes of a binary entry, not yet known to be text.
     Bytes(&'a [u8]),
 }
 
@@ -121,8 +122,8 @@ impl<'a> ExtFields<'a> {
         }
     }
 
-    /// Returns the names and values of a binary header. Empty for a JSON header.
-    pub fn binary_entries(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
+    /// Returns the names and values of [`ExtFields::Binary`], and nothing for the other variants.
+    pub(crate) fn binary_entries(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
         let mut left = match *self {
             ExtFields::Binary(bytes) => bytes,
             _ => &[],

@@ -6,6 +6,7 @@ use crate::header::{
     self, ExtFields, FLAG_ONEWAY, FLAG_RESPONSE, Header, HeaderDecodeError, LANGUAGE_JAVA, Serialization,
     VERSION,
 };
+use crate::json_header::{self, needs_escape, plain_prefix};
 use crate::requests::EncodeExt;
 
 /// Maximum frame size, as in Java: 16 MiB, excluding the length word.
@@ -96,9 +97,40 @@ pub enum MalformedFrame {
     Header(#[from] HeaderDecodeError),
 }
 
-/// Decodes the frame at the front of `buf`.
+/// Decodes the frames of a stream. Reads JSON headers several times faster than [`decode`], and without allocating.
+#[derive(Default)]
+pub struct Decoder {
+    /// The custom fields of the last JSON header.
+    entries: Vec<u8>,
+}
+
+impl Decoder {
+    /// Maximum size of the buffer that an idle connection retains.
+    const MAX_IDLE_BYTES: usize = 4096;
+
+    /// Decodes the frame at the front of `buf`.
+    #[inline]
+    pub fn decode<'a>(&'a mut self, buf: &'a [u8]) -> Decoded<'a> {
+        decode_with(buf, Some(&mut self.entries))
+    }
+
+    /// Frees the memory of an unusually long header.
+    #[inline]
+    pub fn shrink(&mut self) {
+        if self.entries.capacity() > Self::MAX_IDLE_BYTES {
+            self.entries = Vec::new();
+        }
+    }
+}
+
+/// Decodes the frame at the front of `buf`. Connections use a [`Decoder`] instead.
 #[inline]
 pub fn decode(buf: &[u8]) -> Decoded<'_> {
+    decode_with(buf, None)
+}
+
+#[inline(always)]
+fn decode_with<'a>(buf: &'a [u8], entries: Option<&'a mut Vec<u8>>) -> Decoded<'a> {
     let Some((length, rest)) = buf.split_first_chunk::<4>() else { return Decoded::NeedMore(4) };
     let length = i32::from_be_bytes(*length);
     let frame = match usize::try_from(length) {
@@ -117,6 +149,11 @@ pub fn decode(buf: &[u8]) -> Decoded<'_> {
     }
     let Some(content) = rest.get(..frame - 4) else { return Decoded::NeedMore(frame + 4) };
     let (head, body) = content.split_at(header_len);
+    if serialization == Serialization::Json
+        && let Some(header) = entries.and_then(|entries| json_header::decode(head, entries))
+    {
+        return Decoded::Frame(FrameView { header, body }, frame + 4);
+    }
     match header::decode(serialization, head) {
         Ok(header) => Decoded::Frame(FrameView { header, body }, frame + 4),
         Err(e) => Decoded::Malformed(e.into()),
@@ -276,7 +313,7 @@ impl ExtWriter<'_> {
             return;
         }
         if self.json {
-            self.out.extend_from_slice(if self.first { b",\"extFields\":{" } else { b"," });
+            self.json_separator();
             self.out.extend_from_slice(&fields.json);
         } else {
             self.out.extend_from_slice(&fields.binary);
@@ -292,7 +329,7 @@ impl ExtWriter<'_> {
         if self.json {
             self.json_key(key);
             self.out.push(b'"');
-            self.out.extend_from_slice(text);
+            extend(self.out, text);
             self.out.push(b'"');
         } else {
             self.binary_entry(key, text);
@@ -319,18 +356,31 @@ impl ExtWriter<'_> {
             self.out.extend_from_slice(key.as_bytes());
             self.out.extend_from_slice(&(value.len() as u32).to_be_bytes());
         }
-        match value {
-            // Fast path for one-digit numbers: avoids a `memcpy` call.
-            [one] => self.out.push(*one),
-            _ => self.out.extend_from_slice(value),
+        extend(self.out, value);
+    }
+
+    #[inline(always)]
+    fn json_key(&mut self, key: &str) {
+        self.json_separator();
+        // For a literal key, the compiler evaluates this condition.
+        let mut quoted = [b'"'; 32];
+        if let Some(quoted) = quoted.get_mut(..key.len() + 3).filter(|_| is_plain(key.as_bytes())) {
+            quoted[1..=key.len()].copy_from_slice(key.as_bytes());
+            quoted[key.len() + 2] = b':';
+            self.out.extend_from_slice(quoted);
+        } else {
+            json_str(self.out, key);
+            self.out.push(b':');
         }
     }
 
-    fn json_key(&mut self, key: &str) {
-        self.out.extend_from_slice(if self.first { b",\"extFields\":{" } else { b"," });
-        self.first = false;
-        json_str(self.out, key);
-        self.out.push(b':');
+    #[inline(always)]
+    fn json_separator(&mut self) {
+        if std::mem::take(&mut self.first) {
+            self.out.extend_from_slice(b",\"extFields\":{");
+        } else {
+            self.out.push(b',');
+        }
     }
 }
 
@@ -358,8 +408,28 @@ impl Prepared {
     }
 }
 
+#[inline(always)]
+fn extend(out: &mut Vec<u8>, bytes: &[u8]) {
+    match bytes {
+        // Fast path for one-digit numbers: avoids a `memcpy` call.
+        [one] => out.push(*one),
+        _ => out.extend_from_slice(bytes),
+    }
+}
+
+#[inline(always)]
 fn json_int(out: &mut Vec<u8>, value: i64) {
-    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+    match u8::try_from(value) {
+        Ok(digit @ 0..10) => out.push(b'0' + digit),
+        _ => out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes()),
+    }
+}
+
+/// Returns whether a JSON string can hold the bytes without escapes.
+#[inline(always)]
+fn is_plain(bytes: &[u8]) -> bool {
+    let (words, rest) = bytes.as_chunks();
+    words.iter().all(|word| plain_prefix(*word) == word.len()) && !rest.iter().any(|byte| needs_escape(*byte))
 }
 
 /// Appends a quoted JSON string.
@@ -369,11 +439,18 @@ fn json_str(out: &mut Vec<u8>, text: &str) {
 
 fn json_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.push(b'"');
+    if is_plain(bytes) {
+        out.extend_from_slice(bytes);
+    } else {
+        push_escaped(out, bytes);
+    }
+    out.push(b'"');
+}
+
+#[inline(never)]
+fn push_escaped(out: &mut Vec<u8>, bytes: &[u8]) {
     let mut plain = 0;
-    for (i, b) in bytes.iter().enumerate() {
-        if *b >= 0x20 && *b != b'"' && *b != b'\\' {
-            continue;
-        }
+    for (i, b) in bytes.iter().enumerate().filter(|(_, byte)| needs_escape(**byte)) {
         out.extend_from_slice(&bytes[plain..i]);
         plain = i + 1;
         match *b {
@@ -386,7 +463,6 @@ fn json_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
         }
     }
     out.extend_from_slice(&bytes[plain..]);
-    out.push(b'"');
 }
 
 fn hex(nibble: u8) -> u8 {

@@ -1,7 +1,7 @@
 //! Encoding and decoding of the RocketMQ wire protocol. Uses no sockets, clock, async or server code.
 //!
-//! - [`frame`]: framing; [`header`]: both header encodings, with custom fields in `ext_fields.rs`; [`codes`]: request
-//!   and response codes
+//! - [`frame`]: framing; [`header`]: both header encodings, with custom fields in `ext_fields.rs` and the fast path
+//!   for JSON in `json_header.rs`; [`codes`]: request and response codes
 //! - [`requests`]: custom headers of requests and responses; [`bodies`]: their bodies; [`json`]: fastjson's dialect
 //! - [`message`]: the stored record format; [`properties`]: message properties; [`timer`]: timer messages
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
@@ -18,6 +18,7 @@ mod ext_fields;
 pub mod frame;
 pub mod header;
 pub mod json;
+mod json_header;
 pub mod listeners;
 pub mod message;
 pub mod mqtt;

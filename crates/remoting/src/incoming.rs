@@ -1,5 +1,5 @@
-//! Client-side decoding of the frames that a server sends: responses and server-to-client requests. Both retain their
-//! frame and are decoded in place. Small frames are copied, so that they do not keep a large buffer alive.
+//! Client-side decoding of the frames that a server sends: responses and server-to-client requests. A large body
+//! shares the read buffer. Small ones are copied, so that they do not keep a large buffer alive.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, Decoded, ExtWriter, FrameView, MalformedFrame};
+use protocol::frame::{Decoded, Decoder, ExtWriter, MalformedFrame};
 use protocol::header::{ExtFields, Header};
 use protocol::requests::EncodeExt;
 
@@ -17,13 +17,14 @@ use crate::handler::Reply;
 const READ_BUFFER_SIZE: usize = 64 * 1024;
 /// Minimum free space for a read, unless less is needed to complete a large frame.
 const MIN_READ: usize = 4 * 1024;
-/// Frames smaller than this are copied out of the read buffer. Larger ones share it.
+/// Bodies smaller than this are copied out of the read buffer. Larger ones share it.
 const COPY_THRESHOLD: usize = 4 * 1024;
 
 /// A client's read buffer, which splits the byte stream into frames.
 #[derive(Default)]
 pub(crate) struct Incoming {
     buffer: BytesMut,
+    decoder: Decoder,
     filled: usize,
     /// The length of the first incomplete frame, as far as it is known.
     wanted: usize,
@@ -48,24 +49,32 @@ impl Incoming {
 
     /// Removes and returns the next complete frame, or `None` if more bytes are needed.
     pub fn next(&mut self) -> Result<Option<(Header<'static>, Payload)>, MalformedFrame> {
-        let (head, used, layout) = match frame::decode(&self.buffer[..self.filled]) {
-            Decoded::Frame(view, used) => (copy_header(&view.header), used, Layout::of(&view, &self.buffer)),
+        let (view, used) = match self.decoder.decode(&self.buffer[..self.filled]) {
+            Decoded::Frame(view, used) => (view, used),
             Decoded::NeedMore(wanted) => {
                 self.wanted = wanted;
+                self.decoder.shrink();
                 return Ok(None);
             }
             Decoded::Malformed(reason) => return Err(reason),
         };
-        let frame = if used < COPY_THRESHOLD {
-            let frame = Bytes::copy_from_slice(&self.buffer[..used]);
-            self.buffer.advance(used);
-            frame
+        let (fields, is_json) = match view.header.ext {
+            ExtFields::None => (&[][..], false),
+            ExtFields::Json(text) => (text.as_bytes(), true),
+            ExtFields::Binary(entries) => (entries, false),
+        };
+        let (head, fields, body_len) = (copy_header(&view.header), fields.into(), view.body.len());
+        self.buffer.advance(used - body_len);
+        let body = if body_len < COPY_THRESHOLD {
+            let body = Bytes::copy_from_slice(&self.buffer[..body_len]);
+            self.buffer.advance(body_len);
+            body
         } else {
-            self.buffer.split_to(used).freeze()
+            self.buffer.split_to(body_len).freeze()
         };
         self.filled -= used;
         self.wanted = 0;
-        Ok(Some((head, Payload { frame, layout })))
+        Ok(Some((head, Payload { fields: OwnedFields { bytes: fields, is_json }, body })))
     }
 }
 
@@ -75,47 +84,26 @@ fn copy_header(header: &Header<'_>) -> Header<'static> {
     Header { remark, ext: ExtFields::None, ..*header }
 }
 
-/// The positions of the custom fields and the body in a frame.
-#[derive(Clone, Copy)]
-struct Layout {
-    fields: (usize, usize),
-    json: bool,
-    body: usize,
-}
-
-impl Layout {
-    fn of(view: &FrameView<'_>, buffer: &[u8]) -> Layout {
-        let start = |part: &[u8]| part.as_ptr() as usize - buffer.as_ptr() as usize;
-        let (fields, json) = match view.header.ext {
-            ExtFields::None => (&[][..], false),
-            ExtFields::Json(text) => (text.as_bytes(), true),
-            ExtFields::Binary(entries) => (entries, false),
-        };
-        let fields = if fields.is_empty() { (0, 0) } else { (start(fields), start(fields) + fields.len()) };
-        Layout { fields, json, body: start(view.body) }
-    }
-}
-
-/// The custom fields and the body, backed by the frame that they arrived in.
+/// A copy of a header's custom fields.
 #[derive(Clone)]
-pub(crate) struct Payload {
-    frame: Bytes,
-    layout: Layout,
+struct OwnedFields {
+    bytes: Box<[u8]>,
+    is_json: bool,
 }
 
-impl Payload {
-    fn fields(&self) -> ExtFields<'_> {
-        let fields = &self.frame[self.layout.fields.0..self.layout.fields.1];
-        match self.layout.json {
-            _ if fields.is_empty() => ExtFields::None,
-            true => std::str::from_utf8(fields).map_or(ExtFields::None, ExtFields::Json),
-            false => ExtFields::Binary(fields),
+impl OwnedFields {
+    fn get(&self) -> ExtFields<'_> {
+        match self.is_json {
+            true => str::from_utf8(&self.bytes).map_or(ExtFields::None, ExtFields::Json),
+            false => ExtFields::Binary(&self.bytes),
         }
     }
+}
 
-    pub fn body(&self) -> Bytes {
-        self.frame.slice(self.layout.body..)
-    }
+/// The custom fields and the body of a frame.
+pub(crate) struct Payload {
+    fields: OwnedFields,
+    pub body: Bytes,
 }
 
 /// A response from a server.
@@ -125,11 +113,11 @@ pub struct Response {
     pub code: ResponseCode,
     /// A human-readable message.
     pub remark: Option<String>,
-    /// The body, as a slice of the frame.
+    /// The body.
     pub body: Bytes,
     /// Version of the server.
     pub version: i32,
-    payload: Payload,
+    fields: OwnedFields,
 }
 
 impl Response {
@@ -137,15 +125,15 @@ impl Response {
         Response {
             code: ResponseCode(head.code),
             remark: head.remark.map(Cow::into_owned),
-            body: payload.body(),
+            body: payload.body,
             version: head.version,
-            payload,
+            fields: payload.fields,
         }
     }
 
     /// Returns the custom fields, for a type's `DecodeExt`.
     pub fn fields(&self) -> ExtFields<'_> {
-        self.payload.fields()
+        self.fields.get()
     }
 
     /// Returns one custom field by name. Typed responses decode all fields in one pass instead.
@@ -235,12 +223,12 @@ impl ServerRequest {
 
     /// Returns the custom fields, for a type's `DecodeExt`.
     pub fn fields(&self) -> ExtFields<'_> {
-        self.payload.fields()
+        self.payload.fields.get()
     }
 
-    /// Returns the body, as a slice of the frame.
+    /// Returns the body.
     pub fn body(&self) -> Bytes {
-        self.payload.body()
+        self.payload.body.clone()
     }
 
     /// Sends the response. Does nothing if the request was one-way or the connection is lost.
@@ -266,7 +254,7 @@ impl Drop for ServerRequest {
 
 #[cfg(test)]
 mod tests {
-    use protocol::frame::CommandHead;
+    use protocol::frame::{self, CommandHead};
     use protocol::header::Serialization;
     use protocol::requests::Fields;
 
