@@ -336,7 +336,7 @@ impl Inner {
     fn on_frames(self: &Arc<Self>, incoming: &mut Incoming, parts: &mut Vec<u8>) -> io::Result<()> {
         while let Some((head, payload)) = incoming.next().map_err(io::Error::other)? {
             if head.is_response() && head.flag & FLAG_PART != 0 {
-                parts.extend_from_slice(&payload.body());
+                parts.extend_from_slice(&payload.body);
                 if parts.len() > MAX_SPLIT_BYTES {
                     return Err(io::ErrorKind::InvalidData.into());
                 }
@@ -427,9 +427,9 @@ async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
             () = inner.queued.notified(), if written == out.len() => continue,
             () = std::future::ready(()), if more => {}
         }
-        match stream.try_read(incoming.space()) {
-            Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-            Ok(bytes) => {
+        match stream.try_drain(incoming.space()) {
+            Ok((0, _)) => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok((bytes, _)) => {
                 incoming.fill(bytes);
                 inner.on_frames(&mut incoming, &mut parts)?;
             }

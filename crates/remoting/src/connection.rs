@@ -32,7 +32,9 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an active connection responds with `GO_AWAY` during shutdown; see [`Session::follows_go_away`].
 const GO_AWAY: Duration = Duration::from_millis(500);
 /// Number of consecutive reads after which a connection yields to other tasks.
-const READS_BEFORE_YIELD: u32 = 8;
+const READS_BEFORE_YIELD: u32 = 64;
+/// A read that leaves data in the socket counts as this many.
+const FULL_READ: u32 = 8;
 /// Number of response bytes after which a connection writes and yields. Otherwise a consumer with a backlog would
 /// occupy its thread for milliseconds and delay the sends on that thread.
 const BYTES_BEFORE_YIELD: usize = 64 * 1024;
@@ -285,17 +287,21 @@ impl Connection {
         let mut stop_notified = false;
         let mut reads = 0;
         loop {
-            // After a successful read, the loop reads again before it goes idle.
-            let mut has_read = false;
+            // If set, the loop reads again before it goes idle.
+            let mut may_have_input = false;
             match self.next_event(&mut session.0, timer.as_mut()).await? {
                 Event::Readable => {
-                    has_read = self.input.read(&mut self.stream)?;
-                    if has_read {
+                    if let Some(is_drained) = self.input.read(&mut self.stream)? {
                         last_activity = Instant::now();
                         self.handle_frames(session, last_activity, false).await?;
-                        reads += 1;
+                        may_have_input = !is_drained;
+                        // The task usually waits after a drained read, but another thread may see new data first.
+                        reads += if is_drained { 1 } else { FULL_READ };
                     } else {
                         reads = 0;
+                    }
+                    if !may_have_input {
+                        self.input.shrink()?;
                     }
                     // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
                     if reads >= READS_BEFORE_YIELD {
@@ -339,7 +345,7 @@ impl Connection {
                 self.write().await?;
                 last_activity = Instant::now();
             }
-            if !has_read && self.out.capacity() > MAX_IDLE_WRITE_BUFFER {
+            if !may_have_input && self.out.capacity() > MAX_IDLE_WRITE_BUFFER {
                 // Retain some capacity: an empty buffer would be reallocated at every doubling during the next batch.
                 self.out = Vec::with_capacity(MAX_IDLE_WRITE_BUFFER);
             }

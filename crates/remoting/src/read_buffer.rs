@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use protocol::frame::{self, Decoded, FrameView, MalformedFrame};
+use protocol::frame::{Decoded, Decoder, FrameView, MalformedFrame};
 use tls::Socket;
 use tokio::time::Instant;
 
@@ -17,6 +17,7 @@ use crate::server::Shared;
 /// Bytes that were read from a connection and not handled yet.
 pub(crate) struct ReadBuffer {
     buffer: Vec<u8>,
+    decoder: Decoder,
     /// Where the frames that are held back begin. It is 0 before every read.
     start: usize,
     filled: usize,
@@ -34,6 +35,7 @@ impl ReadBuffer {
     pub fn new(shared: Arc<Shared>, mailbox: Arc<Mailbox>) -> ReadBuffer {
         ReadBuffer {
             buffer: Vec::new(),
+            decoder: Decoder::default(),
             start: 0,
             filled: 0,
             reserved: None,
@@ -49,22 +51,19 @@ impl ReadBuffer {
         if self.reserved.is_none() { self.buffer.len() } else { 0 }
     }
 
-    /// Reads once. Returns false if no data was available.
-    pub fn read(&mut self, stream: &mut Socket) -> Result<bool, CloseReason> {
+    /// Reads once. Returns `None` if no data was available, and otherwise whether the socket is now known to be empty.
+    pub fn read(&mut self, stream: &mut Socket) -> Result<Option<bool>, CloseReason> {
         if self.filled == self.buffer.len() {
             self.grow()?;
         }
-        match stream.try_read(&mut self.buffer[self.filled..]) {
-            Ok(0) => Err(CloseReason::Eof),
-            Ok(n) => {
+        match stream.try_drain(&mut self.buffer[self.filled..]) {
+            Ok((0, _)) => Err(CloseReason::Eof),
+            Ok((n, is_drained)) => {
                 self.filled += n;
                 self.shared.stats.bytes_in.fetch_add(n as u64, Ordering::Relaxed);
-                Ok(true)
+                Ok(Some(is_drained))
             }
-            Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => {
-                self.shrink()?;
-                Ok(false)
-            }
+            Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => Ok(None),
             Err(e) => Err(e.into()),
         }
     }
@@ -121,21 +120,23 @@ impl ReadBuffer {
         mut each: impl FnMut(FrameView<'_>) -> bool,
     ) -> Result<(usize, bool), MalformedFrame> {
         let mut at = self.start;
-        loop {
-            match frame::decode(&self.buffer[at..self.filled]) {
+        let handled = loop {
+            match self.decoder.decode(&self.buffer[at..self.filled]) {
                 Decoded::Frame(frame, used) => {
                     at += used;
                     if !each(frame) {
-                        return Ok((at, at < self.filled));
+                        break Ok((at, at < self.filled));
                     }
                 }
                 Decoded::NeedMore(wanted) => {
                     self.wanted = wanted;
-                    return Ok((at, false));
+                    break Ok((at, false));
                 }
-                Decoded::Malformed(reason) => return Err(reason),
+                Decoded::Malformed(reason) => break Err(reason),
             }
-        }
+        };
+        self.decoder.shrink();
+        handled
     }
 
     /// Skips the handled frames without moving the others, because a throttled connection may handle one at a time. The

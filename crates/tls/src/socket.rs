@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 use crate::Kind;
@@ -55,6 +55,25 @@ impl Socket {
             None => self.tcp.try_read(buffer),
             Some(session) => session.try_read(&self.tcp, buffer),
         }
+    }
+
+    /// Like [`Socket::try_read`], but also returns whether the read is known to have emptied the socket. The socket is then
+    /// not readable until more data arrives, which saves the system call that would find it empty.
+    #[inline]
+    pub fn try_drain(&mut self, buffer: &mut [u8]) -> io::Result<(usize, bool)> {
+        if self.session.is_some() {
+            return self.try_read(buffer).map(|read| (read, false));
+        }
+        let mut short_read = None;
+        // `WouldBlock` clears the readiness, unless data has arrived since before the read.
+        let read = self.tcp.try_io(Interest::READABLE, || match self.tcp.try_read(buffer)? {
+            read @ 1.. if read < buffer.len() => {
+                short_read = Some(read);
+                Err(ErrorKind::WouldBlock.into())
+            }
+            read => Ok(read),
+        });
+        short_read.map_or_else(|| read.map(|read| (read, false)), |read| Ok((read, true)))
     }
 
     /// Resolves when [`Socket::try_write`] may accept data. Cancel safe.
@@ -147,5 +166,30 @@ impl AsyncWrite for Socket {
             ready!(poll_sent(session, tcp, cx))?;
         }
         Pin::new(tcp).poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_drained_socket_is_readable_again_for_more_data_and_for_the_end() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut socket = Socket::from(listener.accept().await.unwrap().0);
+        let mut next = async || {
+            socket.readable().await.unwrap();
+            socket.try_drain(&mut [0; 4]).unwrap()
+        };
+        peer.write_all(b"123456").await.unwrap();
+        assert_eq!([next().await, next().await], [(4, false), (2, true)]);
+        // The end arrives together with the last bytes, so no later event announces it.
+        peer.write_all(b"7").await.unwrap();
+        drop(peer);
+        assert_eq!([next().await, next().await], [(1, true), (0, false)]);
     }
 }
