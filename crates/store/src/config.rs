@@ -19,7 +19,7 @@ pub struct StoreConfig {
     pub cache_bytes: usize,
     /// Flush interval when no flush is requested (`flushIntervalCommitLog`).
     pub flush_interval: Duration,
-    /// Written bytes after which kernel writeback is started.
+    /// Written bytes after which kernel writeback is started. Sends on the same CPU may wait for a step, so it is small.
     pub writeback_bytes: u64,
     /// Zeros written ahead of the log's end at a time, while callers wait for small flushes (`flushPrewriteBytes`). 0
     /// also disables write padding.
@@ -44,8 +44,8 @@ impl StoreConfig {
             max_record_bytes: 4 * 1024 * 1024 + 64 * 1024,
             cache_bytes: 64 << 20,
             flush_interval: Duration::from_millis(500),
-            writeback_bytes: 16 << 20,
-            prewrite_bytes: 1 << 20,
+            writeback_bytes: 1 << 20,
+            prewrite_bytes: 256 << 10,
             page_cache_keep_bytes: 128 << 20,
             space_bytes: None,
             retention: RetentionPolicy::default(),

@@ -1,5 +1,5 @@
-//! The store's background threads: flushing, file maintenance (sealing, preallocation and retention) and scrubbing.
-//! They are off the hot path, and hold only a weak reference to the store while they wait.
+//! The store's background threads: flushing, writeback, file maintenance (sealing, preallocation and retention) and
+//! scrubbing. They are off the hot path, and hold only a weak reference to the store while they wait.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -24,6 +24,8 @@ const SCRUB_PAUSE_FACTOR: u32 = 4;
 pub(crate) struct Threads {
     flush: Mutex<FlushWork>,
     flush_wake: Condvar,
+    writeback: Mutex<WritebackWork>,
+    writeback_wake: Condvar,
     files: Mutex<FileWork>,
     files_wake: Condvar,
     scrub: Mutex<ScrubWork>,
@@ -37,7 +39,12 @@ pub(crate) struct Threads {
 struct FlushWork {
     interval: Duration,
     requested: u64,
-    writeback: bool,
+    stop: bool,
+}
+
+#[derive(Clone, Copy, Default)]
+struct WritebackWork {
+    is_requested: bool,
     stop: bool,
 }
 
@@ -79,8 +86,8 @@ impl Threads {
     }
 
     pub fn hint_writeback(&self) {
-        self.flush.lock().writeback = true;
-        self.flush_wake.notify_one();
+        self.writeback.lock().is_requested = true;
+        self.writeback_wake.notify_one();
     }
 
     pub fn are_running(&self) -> bool {
@@ -111,6 +118,7 @@ impl Threads {
         let mut handles = store.threads.handles.lock();
         for (name, run) in [
             ("store-flush", run_flush as fn(&Threads, &Weak<Store>)),
+            ("store-writeback", run_writeback),
             ("store-files", run_files),
             ("store-scrub", run_scrub),
         ] {
@@ -123,10 +131,12 @@ impl Threads {
     /// Signals the threads to exit, without waiting.
     pub fn signal_stop(&self) {
         self.flush.lock().stop = true;
+        self.writeback.lock().stop = true;
         self.files.lock().stop = true;
         self.scrub.lock().stop = true;
         self.scrub_wake.notify_all();
         self.flush_wake.notify_all();
+        self.writeback_wake.notify_all();
         self.files_wake.notify_all();
     }
 
@@ -142,16 +152,25 @@ impl Threads {
         }
     }
 
-    /// Waits for a flush or writeback request, or until the flush interval since `last` has passed.
+    /// Waits for a flush request, or until the flush interval since `last` has passed.
     fn flush_work(&self, flushed: u64, last: Instant) -> FlushWork {
         let mut work = self.flush.lock();
-        if !work.stop && !work.writeback && work.requested <= flushed {
+        if !work.stop && work.requested <= flushed {
             let due = last + work.interval;
             self.flush_wake.wait_until(&mut work, due);
         }
         let taken = *work;
         // Safe to clear: the flush covers everything written, and no request exceeds that.
-        (work.requested, work.writeback) = (0, false);
+        work.requested = 0;
+        taken
+    }
+
+    /// Waits for a writeback request.
+    fn writeback_work(&self) -> WritebackWork {
+        let mut work = self.writeback.lock();
+        self.writeback_wake.wait_while(&mut work, |work| !work.stop && !work.is_requested);
+        let taken = *work;
+        work.is_requested = false;
         taken
     }
 
@@ -216,28 +235,33 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
 }
 
 fn run_flush(threads: &Threads, store: &Weak<Store>) {
-    let (mut flushed, mut writeback_end, mut last) = (0, 0, Instant::now());
-    let mut recycler = Recycler::new(last, store.upgrade().map_or(0, |store| store.written()));
+    let (mut flushed, mut last) = (0, Instant::now());
     loop {
         let work = threads.flush_work(flushed, last);
         let Some(store) = store.upgrade() else { return };
         if work.stop {
             return;
         }
-        // Check the interval first: writeback hints are frequent under load and must not delay periodic flushes.
         if work.requested > store.flushed_offset() || Instant::now() >= last + work.interval {
             store.flush_now();
             last = Instant::now();
-        } else if work.writeback {
-            writeback_end = store.start_writeback(writeback_end);
-        }
-        if work.writeback {
-            store.recycle_pages(&mut recycler, Instant::now());
         }
         if store.is_stopped() {
             return;
         }
         flushed = store.flushed_offset();
+    }
+}
+
+/// Has its own thread, because during a long flush the work would accumulate and then occupy a CPU for milliseconds.
+fn run_writeback(threads: &Threads, store: &Weak<Store>) {
+    let mut end = store.upgrade().map_or(0, |store| store.written());
+    let mut recycler = Recycler::new(Instant::now(), end);
+    while !threads.writeback_work().stop
+        && let Some(store) = store.upgrade()
+    {
+        end = store.start_writeback(end);
+        store.recycle_pages(&mut recycler, Instant::now());
     }
 }
 

@@ -78,7 +78,7 @@ table! {
     maxUnflushedBytes: Bytes(1 << 20..=64 << 30) = 256 << 20, Restart;
     /// How many zeros are written ahead of the end of the log at a time, which speeds up small synchronous flushes. 0
     /// disables this and the padding of writes.
-    flushPrewriteBytes: Bytes(0..=16 << 20) = 1 << 20, Restart;
+    flushPrewriteBytes: Bytes(0..=16 << 20) = 256 << 10, Restart;
     /// The rate at which the store is read in the background to detect corruption. 0 disables the scrub.
     scrubBytesPerSecond: Bytes(0..=1 << 30) = 8 << 20, Restart;
     /// Whether a fixed master with a corrupt newest segment starts even though no slave has responded.

@@ -4,7 +4,7 @@
 use std::fs;
 use std::io;
 use std::num::NonZeroU64;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -169,10 +169,15 @@ impl File for RealFile {
         Ok(self.0.metadata()?.len())
     }
 
-    /// rustix does not offer `sync_file_range`. Eviction has the same effect on Linux: it starts writeback and keeps
-    /// the pages that are dirty or being written.
+    /// Eviction starts writeback too, but on finding dirty pages it schedules work on every CPU.
     fn start_writeback(&self, at: u64, len: u64) {
-        self.evict(at, len);
+        // This is only a hint, so errors are ignored. Without a flag to wait, the call leaves write errors for the next
+        // sync to report.
+        // SAFETY: the call takes no pointers, and the descriptor is open. rustix has no wrapper for it.
+        #[allow(unsafe_code)]
+        unsafe {
+            libc::sync_file_range(self.0.as_raw_fd(), at as i64, len as i64, libc::SYNC_FILE_RANGE_WRITE);
+        }
     }
 
     fn evict(&self, at: u64, len: u64) {

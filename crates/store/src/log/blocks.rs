@@ -15,11 +15,16 @@ const MAX_BLOCK_BYTES: usize = 128 << 10;
 /// Maximum record size and average record distance for block reads. Copying this much costs about two single-record
 /// reads, which is the loss if no other consumer needs the block.
 const MAX_SPACING: u64 = 20 << 10;
+/// Maximum number of buffers of consumed blocks that wait for reuse.
+const MAX_SPARES: usize = 8;
 
 /// A direct-mapped cache: each block has exactly one possible slot, so no search or eviction order is needed.
 pub(crate) struct BlockCache {
     slots: Box<[Mutex<Block>]>,
     block_bytes: u64,
+    /// Buffers of blocks that have just been consumed. Unlike the one in a block's own slot, they are still in the CPU's
+    /// cache, which makes filling, verifying and copying the next block much cheaper.
+    spares: Mutex<Vec<Vec<u8>>>,
 }
 
 #[derive(Default)]
@@ -29,6 +34,8 @@ struct Block {
     /// The store's truncation count when the block was read.
     truncations: u64,
     data: Vec<u8>,
+    /// Bytes copied out of it so far.
+    consumed: usize,
 }
 
 impl BlockCache {
@@ -36,7 +43,24 @@ impl BlockCache {
     pub fn new(budget: usize) -> BlockCache {
         let block_bytes = (budget / 16).clamp(512, MAX_BLOCK_BYTES);
         let slots = (0..(budget / block_bytes).max(1)).map(|_| Mutex::default()).collect();
-        BlockCache { slots, block_bytes: block_bytes as u64 }
+        BlockCache { slots, block_bytes: block_bytes as u64, spares: Mutex::default() }
+    }
+
+    /// Appends the prefix of `range` that a block holds to `out`, and returns its length. Releases the block once it has
+    /// served as many bytes as it has.
+    fn consume(&self, block: &mut Block, range: &Range<u64>, out: &mut Vec<u8>) -> u64 {
+        let rest = range.start.checked_sub(block.at).and_then(|start| block.data.get(start as usize..));
+        let rest = rest.unwrap_or_default();
+        let len = rest.len().min((range.end - range.start) as usize);
+        out.extend_from_slice(&rest[..len]);
+        block.consumed += len;
+        if len > 0 && block.consumed >= block.data.len() {
+            let mut spares = self.spares.lock();
+            if spares.len() < MAX_SPARES {
+                spares.push(std::mem::take(&mut block.data));
+            }
+        }
+        len as u64
     }
 
     /// Returns whether block reads pay off: the records are small, close together, and span much of a block.
@@ -45,17 +69,6 @@ impl BlockCache {
         let spread = last.physical.saturating_sub(first.physical);
         (self.block_bytes / 2..entries.len() as u64 * MAX_SPACING).contains(&spread)
             && entries.iter().all(|entry| u64::from(entry.size) <= MAX_SPACING)
-    }
-}
-
-impl Block {
-    /// Appends the prefix of `range` that this block holds to `out`, and returns its length.
-    fn copy(&self, range: &Range<u64>, out: &mut Vec<u8>) -> u64 {
-        let rest = range.start.checked_sub(self.at).and_then(|start| self.data.get(start as usize..));
-        let rest = rest.unwrap_or_default();
-        let part = &rest[..rest.len().min((range.end - range.start) as usize)];
-        out.extend_from_slice(part);
-        part.len() as u64
     }
 }
 
@@ -80,18 +93,18 @@ impl Store {
 
     /// Appends the prefix of `range` that lies within one block to `out`, and returns its length.
     fn copy_from_block(&self, range: &Range<u64>, wait: bool, out: &mut Vec<u8>) -> Result<u64, ReadError> {
-        let BlockCache { slots, block_bytes } = &self.blocks;
+        let BlockCache { slots, block_bytes, spares } = &self.blocks;
         let number = range.start / block_bytes;
         let slot = &slots[number as usize % slots.len()];
         // Load before the segment lookup, so that a block read during a truncation is invalid afterwards.
         let truncations = self.truncations.load(Ordering::Acquire);
         let mut block = slot.lock();
         if block.truncations == truncations
-            && let copied @ 1.. = block.copy(range, out)
+            && let copied @ 1.. = self.blocks.consume(&mut block, range, out)
         {
             return Ok(copied);
         }
-        let mut data = std::mem::take(&mut block.data);
+        let mut data = spares.lock().pop().unwrap_or_else(|| std::mem::take(&mut block.data));
         // Release the slot, so that other readers do not wait for this disk read.
         drop(block);
         let segment = self.segment_of(range.start)?;
@@ -109,8 +122,8 @@ impl Store {
             }
             read => read?,
         }
-        let block = Block { at, truncations, data };
-        let copied = block.copy(range, out);
+        let mut block = Block { at, truncations, data, consumed: 0 };
+        let copied = self.blocks.consume(&mut block, range, out);
         *slot.lock() = block;
         Ok(copied)
     }

@@ -7,6 +7,8 @@ use std::sync::atomic::Ordering;
 
 use tokio::sync::watch;
 
+use super::prewrite::MAX_FOLIO;
+use crate::disk::File;
 use crate::segment::Segment;
 use crate::store::Store;
 
@@ -55,14 +57,20 @@ impl Store {
 
     /// Starts kernel writeback of the data appended after `from`, and returns the end of that data.
     pub(crate) fn start_writeback(&self, from: u64) -> u64 {
-        let (segment, end) = {
-            let tail = self.tail.lock();
-            (tail.segment.clone(), tail.write)
-        };
-        let from = from.max(self.flushed_offset()).max(segment.base);
-        if end > from {
-            segment.file.start_writeback(from - segment.base, end - from);
-        }
+        // Leave out the folio that appends are still filling: they would have to wait for its write.
+        let end = self.written() / MAX_FOLIO * MAX_FOLIO;
+        let range = from.max(self.flushed_offset())..end;
+        self.for_each_part(&range, |file, at, len| file.start_writeback(at, len));
         end
+    }
+
+    /// Calls `each` with the file, position and length of every part of a range of the log.
+    pub(super) fn for_each_part(&self, range: &Range<u64>, each: impl Fn(&dyn File, u64, u64)) {
+        for segment in self.segments_of(range) {
+            let part = range.start.max(segment.base)..range.end.min(segment.end());
+            if !part.is_empty() {
+                each(&*segment.file, part.start - segment.base, part.end - part.start);
+            }
+        }
     }
 }

@@ -114,8 +114,9 @@ impl Store {
         let (begin, segment) = (tail.write, tail.segment.clone());
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
-        // Skip the tail cache: caught-up consumers read from the master, and the copy would be a sixth of a slave's
-        // work. Publish the offset before the index entries, so that any visible entry's record is readable.
+        // This broker may be the next master, whose consumers and slaves then need the newest records first.
+        self.cache.write().append(begin, bytes);
+        // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(end, Ordering::Release);
         let mut repeated = (0, None);
         visible.reserve(records.len());

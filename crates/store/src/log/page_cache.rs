@@ -17,6 +17,8 @@ const EXPENSIVE_PER_MIB: Duration = Duration::from_micros(600);
 const MIN_TIME_SHARE_DIVISOR: u32 = 10;
 /// Bytes to append with recycled pages before the cost of new pages is measured again.
 const RECYCLE_SPAN_BYTES: u64 = 1 << 30;
+/// Bytes appended between two samples. A shorter sample could miss a reader, or mistake one slow write for a trend.
+const SAMPLE_BYTES: u64 = 16 * MIB;
 
 /// Page allocation and read statistics since the last sample.
 #[derive(Default)]
@@ -59,11 +61,13 @@ pub(crate) struct Recycler {
     last_end: u64,
     /// Pages are recycled until the log reaches this offset.
     until: u64,
+    /// What remains to be evicted of the last decision.
+    pending: Range<u64>,
 }
 
 impl Recycler {
     pub fn new(now: Instant, end: u64) -> Recycler {
-        Recycler { last_sample: now, last_end: end, until: 0 }
+        Recycler { last_sample: now, last_end: end, until: 0, pending: 0..0 }
     }
 
     /// Returns the range to evict: the data appended since the last sample, shifted back by `keep` bytes. Empty if
@@ -82,26 +86,33 @@ impl Recycler {
         let evict_offset = |end: u64| end.saturating_sub(keep) / MIB * MIB;
         evict_offset(last_end)..evict_offset(sample.end)
     }
+
+    /// Returns the part of the pending range that is due when the log ends at `end`. Eviction thus keeps pace with the
+    /// appends, in steps too short to delay them.
+    fn take_due(&mut self, end: u64) -> Range<u64> {
+        let ahead = (self.last_end + SAMPLE_BYTES).saturating_sub(end) / MIB * MIB;
+        let due_end = self.pending.end.saturating_sub(ahead).max(self.pending.start);
+        std::mem::replace(&mut self.pending.start, due_end)..due_end
+    }
 }
 
 impl Store {
-    /// Samples the page usage and evicts the range that `recycler` chooses.
+    /// Evicts the range that is due, and samples the page usage when enough has been appended.
     pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
-        let sample = Sample {
-            now,
-            end: self.written(),
-            new_bytes: self.page_use.new_bytes.swap(0, Ordering::Relaxed),
-            new_time: Duration::from_nanos(self.page_use.new_nanos.swap(0, Ordering::Relaxed)),
-            is_read: self.page_use.is_read.swap(false, Ordering::Relaxed),
-        };
-        let range = recycler.decide(sample, self.config.page_cache_keep_bytes);
-        if range.is_empty() {
-            return;
+        let end = self.written();
+        let range = recycler.take_due(end);
+        // A truncation or a reset can move the end backwards.
+        if end.abs_diff(recycler.last_end) >= SAMPLE_BYTES {
+            let sample = Sample {
+                now,
+                end,
+                new_bytes: self.page_use.new_bytes.swap(0, Ordering::Relaxed),
+                new_time: Duration::from_nanos(self.page_use.new_nanos.swap(0, Ordering::Relaxed)),
+                is_read: self.page_use.is_read.swap(false, Ordering::Relaxed),
+            };
+            recycler.pending = recycler.decide(sample, self.config.page_cache_keep_bytes);
         }
-        for segment in self.segments_of(&range) {
-            let from = range.start.max(segment.base);
-            segment.file.evict(from - segment.base, range.end.min(segment.end()) - from);
-        }
+        self.for_each_part(&range, |file, at, len| file.evict(at, len));
     }
 }
 
@@ -144,5 +155,14 @@ mod tests {
         let steps = [&[(50, 30, false)][..], &[(20, 4, false); 64]].concat();
         let expected: Vec<_> = (0..64).map(|n| 856 + 16 * n..872 + 16 * n).chain(Some(0..0)).collect();
         assert_eq!(evicted(128, &steps), expected);
+    }
+
+    #[test]
+    fn a_decision_is_evicted_in_steps_and_completely_before_the_next_sample() {
+        let mut recycler =
+            Recycler { pending: 100 * MIB..116 * MIB, ..Recycler::new(Instant::now(), 300 * MIB) };
+        let steps = [300, 301, 301, 304, 317, 318].map(|end| recycler.take_due(end * MIB));
+        let steps = steps.map(|range| range.start / MIB..range.end / MIB);
+        assert_eq!(steps, [100..100, 100..101, 101..101, 101..104, 104..116, 116..116]);
     }
 }

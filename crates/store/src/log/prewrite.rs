@@ -18,7 +18,7 @@ use crate::store::Store;
 const SMALL_FLUSH: u64 = 128 << 10;
 const PAGE: u64 = 4096;
 /// Larger folios were not faster in measurements.
-const MAX_FOLIO: u64 = ZEROS.len() as u64;
+pub(super) const MAX_FOLIO: u64 = ZEROS.len() as u64;
 
 /// Counts the flushes that a caller requested, as opposed to periodic ones.
 #[derive(Default)]

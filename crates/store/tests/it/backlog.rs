@@ -49,6 +49,14 @@ fn cached_block_serves_other_queues_without_disk_reads() {
 }
 
 #[test]
+fn consumed_blocks_are_released_and_read_again_for_a_later_consumer() {
+    let (_, store) = backlog();
+    for queue in (0..QUEUES).cycle().take(3 * QUEUES as usize) {
+        assert_eq!(numbers(&store, "T", queue as u32), of_queue(queue, 0..200));
+    }
+}
+
+#[test]
 fn cached_blocks_are_invalidated_by_truncation_and_reset() {
     let discard: [fn(&Store); 2] = [|store| _ = store.truncate(0).unwrap(), |store| store.reset(0).unwrap()];
     for discard in discard {

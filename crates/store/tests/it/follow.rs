@@ -393,6 +393,17 @@ fn read_log_stops_at_the_segment_end_log_end_and_limit() {
 }
 
 #[test]
+fn a_slave_that_becomes_master_serves_recent_records_from_memory() {
+    let (master, disk) = (empty().1, FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 26))));
+    let slave = open(&disk);
+    fill(&master, 0..10);
+    follow(&master, &slave, &mut Random::new(1)).unwrap();
+    disk.begin(Fault::FailedRead);
+    assert_eq!(content(&slave, "T", 0), content(&master, "T", 0));
+    assert!(slave.read_log(0, 100, false, &mut Vec::new()).unwrap().from_memory);
+}
+
+#[test]
 fn read_log_reports_out_of_range_and_uncached_reads() {
     let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 26)));
     let store = open(&disk);
