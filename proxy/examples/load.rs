@@ -11,6 +11,7 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use clap::{Parser, Subcommand};
 use futures::future::try_join_all;
+use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
@@ -42,6 +43,8 @@ struct Arguments {
 enum Scenario {
     /// Sends 1 KiB messages to the topic Load.
     Send { in_flight: usize, seconds: u64 },
+    /// Receives a backlog of the topic Backlog, 32 messages per call, and acknowledges each in its own call, as the SDKs do.
+    Consume { receivers: usize, messages: u64 },
     /// Sends 1 KiB messages to the topic Load, one at a time, directly to a broker.
     Direct { seconds: u64 },
     /// Keeps receives waiting on the empty topic Idle, 500 per connection and group, and sends over the same connections.
@@ -61,6 +64,7 @@ async fn main() -> Result<()> {
             let channel = Channel::connect(&endpoint, "load").await?;
             measure(pid, in_flight, seconds, async |number| send(&channel, "Load", number).await).await?
         }
+        Scenario::Consume { receivers, messages } => drain(&endpoint, pid, receivers, messages).await?,
         Scenario::Direct { seconds } => direct(&endpoint, pid, seconds).await?,
         Scenario::Wait { receives, seconds } => wait(&endpoint, pid, receives, seconds).await?,
         Scenario::Wake { messages } => wake(&endpoint, messages).await?,
@@ -106,6 +110,38 @@ fn cpu_us(pid: u32) -> Result<u64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let times = stat.rsplit_once(')').context("no process name")?.1.split_whitespace().skip(11).take(2);
     times.map(|ticks| Ok(ticks.parse::<u64>()? * 10_000)).sum()
+}
+
+/// Receives `messages` and then acknowledges them, in rounds, so that the two steps can be timed separately.
+async fn drain(endpoint: &str, pid: u32, receivers: usize, messages: u64) -> Result<Value> {
+    const ROUND: usize = 8192;
+    let channel = Channel::connect(endpoint, "drain").await?;
+    // The group's first receive decides where it starts, so the backlog is sent after that.
+    let first = async {
+        sleep(Duration::from_millis(500)).await;
+        send(&channel, "Backlog", 0).await
+    };
+    let (started, ()) = tokio::try_join!(receive(&channel, "Backlog", "Backlog"), first)?;
+    ensure!(ack(&channel, "Backlog", started).await?, "the first message was not acknowledged");
+    let (mut done, mut receive_us, mut ack_us) = (0, 0, 0);
+    while done < messages {
+        let sends = stream::iter(0..ROUND).map(|number| send(&channel, "Backlog", number as u64));
+        sends.buffer_unordered(64).try_collect::<()>().await?;
+        let (before, mut received) = (cpu_us(pid)?, Vec::new());
+        while received.len() < ROUND {
+            // A receive that finds nothing would wait for seconds.
+            let calls = 0..receivers.min((ROUND - received.len()).div_ceil(32));
+            received
+                .extend(try_join_all(calls.map(|_| receive(&channel, "Backlog", "Backlog"))).await?.concat());
+        }
+        let between = cpu_us(pid)?;
+        let acks = stream::iter(received).map(|message| ack(&channel, "Backlog", vec![message]));
+        ensure!(acks.buffer_unordered(64).try_all(async |is_ok| is_ok).await?, "an acknowledgement failed");
+        (receive_us, ack_us) = (receive_us + between - before, ack_us + cpu_us(pid)? - between);
+        done += ROUND as u64;
+    }
+    let each = |us: u64| (us as f64 / done as f64 * 10.0).round() / 10.0;
+    Ok(json!({"messages": done, "cpu_us_per_received": each(receive_us), "cpu_us_per_ack": each(ack_us)}))
 }
 
 async fn direct(broker: &str, pid: u32, seconds: u64) -> Result<Value> {

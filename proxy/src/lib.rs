@@ -22,6 +22,7 @@ pub mod config;
 mod connection;
 mod decoded_size;
 mod error;
+mod executor;
 pub mod grpc;
 mod handshake;
 mod message;

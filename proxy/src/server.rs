@@ -11,7 +11,7 @@ use frontend::slots::Slot;
 use futures::FutureExt;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -19,6 +19,7 @@ use tracing::debug;
 
 use crate::cluster::CALL_TIMEOUT;
 use crate::connection::{Connection, End};
+use crate::executor::{Calls, Executor};
 use crate::handshake::{Accepted, Handshake};
 use crate::state::Proxy;
 use crate::{Config, router};
@@ -67,7 +68,9 @@ async fn drive(
         calls.fetch_add(1, Relaxed);
         router::dispatch(connection.clone(), request).map(Ok::<_, Infallible>)
     });
-    let mut serving = pin!(http2_settings(config).serve_connection(TokioIo::new(stream), service));
+    let mut open_calls = Calls::default();
+    let settings = http2_settings(config, open_calls.executor());
+    let mut serving = pin!(settings.serve_connection(TokioIo::new(stream), service));
     // A separate task, so that these futures are not polled on every frame.
     let mut close_trigger = JoinSet::new();
     let (own, acceptor) = (connection.clone(), handshake.acceptor.clone());
@@ -82,7 +85,7 @@ async fn drive(
         }
     });
     let end = tokio::select! {
-        served = &mut serving => match served {
+        served = open_calls.drive(serving.as_mut()) => match served {
             Err(error) if error.is_timeout() => End::TimedOut,
             // A load balancer that opens a connection per call may reset it after the response.
             Err(_) if calls.load(Relaxed) > 1 => End::Failed(proxy.clients.now_ms()),
@@ -92,13 +95,13 @@ async fn drive(
             let drain = async {
                 connection.is_draining.store(true, Relaxed);
                 serving.as_mut().graceful_shutdown();
-                if timeout(GOAWAY_GRACE_PERIOD, &mut serving).await.is_err() {
+                if timeout(GOAWAY_GRACE_PERIOD, open_calls.drive(serving.as_mut())).await.is_err() {
                     connection.closing.trigger();
                     let longest_call = match connection.slot.is_logged_in() {
                         true => config.max_polling + config.shutdown_timeout,
                         false => CALL_TIMEOUT,
                     };
-                    let _ = timeout(longest_call, serving).await;
+                    let _ = timeout(longest_call, open_calls.drive(serving)).await;
                 }
             };
             tokio::select! {
@@ -112,8 +115,8 @@ async fn drive(
     connection.closing.trigger();
 }
 
-fn http2_settings(config: &Config) -> http2::Builder<TokioExecutor> {
-    let mut settings = http2::Builder::new(TokioExecutor::new());
+fn http2_settings(config: &Config, executor: Executor) -> http2::Builder<Executor> {
+    let mut settings = http2::Builder::new(executor);
     settings
         .timer(TokioTimer::new())
         .auto_date_header(false)
