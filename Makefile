@@ -50,9 +50,9 @@ fix: ## formats, and applies clippy's suggestions
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt
 
-bench: ## the load generator with its report
+bench: ## the benchmarks with their report; fails if an instruction count exceeds its threshold
 	@tests/setup run
-	cargo run --release --bin gantry -- bench all
+	cargo run --release --bin gantry -- bench all --check crates/bench/bars.json
 
 e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_KEEP=1 leaves it up
 	@tests/kube/kube can

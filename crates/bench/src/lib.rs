@@ -15,7 +15,7 @@
 //! | [`comparison`]   | compares `topics` and `scale` results with baselines                       |
 //! | [`cluster`]      | a chosen load on a cluster that is already running                         |
 //! | [`access`]       | cost of TLS and ACLs, and how soon changes to them take effect             |
-//! | [`instructions`] | user instructions per send, by callgrind: the only result that can fail CI |
+//! | [`instructions`] | user instructions per request, by callgrind: the only result that can fail |
 //! | [`limits`]       | hardware limits of this machine                                            |
 //! | [`report`]       | text and JSON output, and the check against stored thresholds              |
 //! | [`cpu`], [`procfs`] | CPU pinning; process resource use                                        |

@@ -3,6 +3,7 @@
 
 mod connection;
 mod pace;
+mod pop;
 mod pull;
 mod read;
 mod send;
@@ -18,6 +19,7 @@ use protocol::frame::FrameView;
 
 pub use connection::{Connection, Slot};
 pub use pace::Pace;
+pub use pop::Popper;
 pub use pull::{Puller, pull_header};
 pub use read::GroupConsumer;
 pub use send::{Messages, Sender, send_header};

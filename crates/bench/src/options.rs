@@ -55,7 +55,7 @@ pub struct Options {
     /// Also write the report, with every single pair, to a file
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
-    /// Exit with 1 when instructions per send exceed the threshold stored in a file
+    /// Exit with 1 when an instruction count exceeds its threshold stored in a file
     #[arg(long, value_name = "FILE")]
     pub check: Option<PathBuf>,
     /// For `topics`: number of topics, with one consumer group per ten
@@ -112,7 +112,7 @@ pub enum Benchmark {
     Tenants,
     /// Cost of TLS and ACLs, and how soon changes to them take effect
     Access,
-    /// User instructions per send, counted by callgrind
+    /// User instructions per send, pull and pop, counted by callgrind
     Instructions,
     /// Hardware limits of this machine
     Limits,

@@ -5,12 +5,12 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::access::Access;
 use crate::catchup::CatchUp;
 use crate::comparison::ScenarioResults;
-use crate::instructions::Instructions;
+use crate::instructions::{Instructions, Thresholds};
 use crate::limits::Limit;
 use crate::options::Options;
 use crate::pairs::{Pair, Run};
@@ -72,12 +72,6 @@ pub enum Verdict {
     Missed,
     /// Only some pairs meet it, or all were disturbed.
     Undecided,
-}
-
-/// The thresholds that `--check` reads.
-#[derive(Debug, Deserialize)]
-struct StoredThresholds {
-    instructions_per_send: f64,
 }
 
 impl Report {
@@ -175,20 +169,15 @@ impl Report {
         self.catch_ups = catch_ups;
     }
 
-    /// Adds and prints the instruction count.
+    /// Adds the instruction counts.
     pub fn add_instructions(&mut self, instructions: Instructions) {
-        let Instructions { per_send, fixed } = instructions;
-        println!(
-            "gantry {per_send:.0} user instructions per send ({:.0} million for start and stop)",
-            fixed / 1e6
-        );
         self.instructions = Some(instructions);
     }
 
     /// Writes the JSON file and checks the thresholds, if requested.
     ///
     /// # Errors
-    /// Fails if a file cannot be written or read, or if the instruction count exceeds its threshold.
+    /// Fails if a file cannot be written or read, or if an instruction count exceeds its threshold.
     pub fn finish(&self, options: &Options) -> Result<()> {
         if let Some(path) = &options.json {
             let text = serde_json::to_string_pretty(self)?;
@@ -203,16 +192,12 @@ impl Report {
     fn check(&self, path: &Path) -> Result<()> {
         let text =
             fs::read_to_string(path).with_context(|| format!("read the thresholds {}", path.display()))?;
-        let thresholds: StoredThresholds =
+        let thresholds: Thresholds =
             serde_json::from_str(&text).with_context(|| format!("read the thresholds {}", path.display()))?;
         let Some(counted) = self.instructions else {
             bail!("--check compares instruction counts, which were not measured: add `instructions`");
         };
-        if counted.per_send > thresholds.instructions_per_send {
-            let (per_send, threshold) = (counted.per_send, thresholds.instructions_per_send);
-            bail!("{per_send:.0} user instructions per send exceed the threshold of {threshold:.0}");
-        }
-        Ok(())
+        counted.check(&thresholds)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
-use protocol::frame::{self, CommandHead, Decoded, FrameView};
+use protocol::frame::{self, CommandHead, Decoded, Decoder, FrameView};
 use protocol::signature::{self, Credentials};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
@@ -81,7 +81,7 @@ impl<W: Workload> Connection<W> {
     pub(super) fn run(mut self, phase: &Phase) -> Result<LoadResult> {
         let mut out = Vec::with_capacity(READ_SIZE);
         let mut input = vec![0; READ_SIZE];
-        let mut filled = 0;
+        let (mut filled, mut decoder) = (0, Decoder::default());
         loop {
             if phase.is_over() {
                 self.left = 0;
@@ -101,7 +101,7 @@ impl<W: Workload> Connection<W> {
                 bail!("the server closed the connection");
             }
             filled += read;
-            let used = self.handle_responses(&input[..filled], phase.is_measured())?;
+            let used = self.handle_responses(&mut decoder, &input[..filled], phase.is_measured())?;
             input.copy_within(used..filled, 0);
             filled -= used;
         }
@@ -144,11 +144,11 @@ impl<W: Workload> Connection<W> {
         Ok(!self.stream.has_input() && poll(&mut readable, Some(&left)).context("wait for responses")? == 0)
     }
 
-    fn handle_responses(&mut self, input: &[u8], measured: bool) -> Result<usize> {
+    fn handle_responses(&mut self, decoder: &mut Decoder, input: &[u8], measured: bool) -> Result<usize> {
         let now = Instant::now();
         let mut used = 0;
         loop {
-            match frame::decode(&input[used..]) {
+            match decoder.decode(&input[used..]) {
                 Decoded::Frame(response, length) => {
                     used += length;
                     self.handle_response(&response, now, measured)?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, CommandHead, Decoded, FrameView};
+use protocol::frame::{self, CommandHead, Decoded, Decoder, FrameView};
 use protocol::header::{FLAG_RESPONSE, Serialization};
 use protocol::requests::{DecodeExt, NoFields, PullMessage, PullMessageReply, SendMessageReply};
 
@@ -18,6 +18,8 @@ use super::request::{self, Send};
 use super::ring::{HOST, RecordOffsets};
 
 const READ_SIZE: usize = 256 * 1024;
+/// Maximum number of JSON sends per append. Each borrows its fields from a decoder until then.
+const DECODERS: usize = 256;
 
 /// Serves a connection until the client closes it. `ring` is the commit log, a fixed-size file that wraps around.
 pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>) -> Result<()> {
@@ -26,6 +28,7 @@ pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>)
     let mut input = vec![0; READ_SIZE];
     let mut filled = 0;
     let mut out = Vec::with_capacity(READ_SIZE);
+    let mut decoders = Vec::from_iter((0..DECODERS).map(|_| Decoder::default()));
     loop {
         if filled == input.len() {
             input.resize(input.len() * 2, 0);
@@ -35,7 +38,10 @@ pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>)
             return Ok(());
         }
         filled += read;
-        let used = handle_requests(&input[..filled], ring, &mut out)?;
+        let mut used = 0;
+        while let length @ 1.. = handle_requests(&input[used..filled], &mut decoders, ring, &mut out)? {
+            used += length;
+        }
         input.copy_within(used..filled, 0);
         filled -= used;
         match ack_policy {
@@ -48,8 +54,8 @@ pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>)
     }
 }
 
-fn handle_requests(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
-    let mut sends = Vec::new();
+fn handle_requests(input: &[u8], decoders: &mut [Decoder], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
+    let (mut sends, mut decoders) = (Vec::new(), decoders.iter_mut());
     let mut used = 0;
     loop {
         if let Some((send, length)) = request::read_binary(&input[used..]) {
@@ -57,7 +63,8 @@ fn handle_requests(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize
             sends.push(send);
             continue;
         }
-        match frame::decode(&input[used..]) {
+        let Some(decoder) = decoders.next() else { break };
+        match decoder.decode(&input[used..]) {
             Decoded::NeedMore(_) => break,
             Decoded::Malformed(error) => return Err(anyhow!("malformed request: {error}")),
             Decoded::Frame(request, length) => {

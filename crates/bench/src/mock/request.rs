@@ -1,5 +1,6 @@
 //! Send request parsing for the mock broker. Binary headers are parsed in one pass, without validating strings that are
-//! only copied; this is the baseline for the cost of header parsing. Other headers use the protocol crate.
+//! only copied; this is the baseline for the cost of header parsing. Other headers use the protocol crate,
+//! with the same fast path for JSON as the broker.
 
 use std::borrow::Cow;
 
