@@ -17,9 +17,12 @@ use futures::stream::FuturesUnordered;
 use futures::task::AtomicWaker;
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
+use tokio::task::coop::unconstrained;
 
 /// Rounds of calls and socket I/O after which a connection yields to other tasks.
 const MAX_ROUNDS: usize = 4;
+/// Calls that may complete in one round, so that a burst does not delay the socket's reads and writes.
+const MAX_COMPLETIONS: usize = 64;
 
 type Call = BoxFuture<'static, ()>;
 type Serving<'a> = Pin<&'a mut (dyn Future<Output = hyper::Result<()>> + Send + 'a)>;
@@ -30,8 +33,9 @@ pub struct Executor(Arc<Mutex<Vec<Call>>>);
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
     fn execute(&self, call: F) {
-        // As in a task of its own, a panic ends only this call.
-        self.0.lock().push(AssertUnwindSafe(call).catch_unwind().map(drop).boxed());
+        // As in a task of its own, a panic ends only this call. The calls must not use up the task's cooperative budget,
+        // which the socket needs too.
+        self.0.lock().push(AssertUnwindSafe(unconstrained(call)).catch_unwind().map(drop).boxed());
     }
 }
 
@@ -75,13 +79,15 @@ impl Calls {
             wakeup.task.take();
             for _ in 0..MAX_ROUNDS {
                 wakeup.is_woken.store(false, SeqCst);
-                while let Poll::Ready(Some(())) = self.open.poll_next_unpin(cx) {}
-                if let ended @ Poll::Ready(_) = connection.as_mut().poll(cx) {
-                    return ended;
-                }
-                let known = self.open.len();
+                let has_more =
+                    (0..MAX_COMPLETIONS).all(|_| self.open.poll_next_unpin(cx) == Poll::Ready(Some(())));
+                let (polled, known) = (connection.as_mut().poll(cx), self.open.len());
+                // Also when the connection has ended: a call owns a clone of the executor, so a queued one would leak.
                 self.open.extend(self.executor.0.lock().drain(..));
-                if self.open.len() > known {
+                if polled.is_ready() {
+                    return polled;
+                }
+                if has_more || self.open.len() > known {
                     wakeup.is_woken.store(true, SeqCst);
                 } else if !wakeup.is_woken.load(SeqCst) {
                     break;
@@ -125,5 +131,19 @@ mod tests {
         tokio::spawn(async { request_tx.send(7) });
         calls.drive(connection).await.unwrap();
         assert_eq!(calls.open.len(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_call_that_starts_as_its_connection_ends_is_dropped() {
+        let (mut calls, (held, mut dropped)) = (Calls::default(), oneshot::channel::<()>());
+        let executor = calls.executor();
+        let connection = pin!(async move {
+            let owned = (executor.clone(), held);
+            executor.execute(async move { drop(owned) });
+            Ok(())
+        });
+        calls.drive(connection).await.unwrap();
+        drop(calls);
+        assert_eq!(dropped.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }
 }

@@ -106,7 +106,7 @@ pub struct Decoder {
 
 impl Decoder {
     /// Maximum size of the buffer that an idle connection retains.
-    const MAX_IDLE_BYTES: usize = 4096;
+    const MAX_IDLE_BYTES: usize = 2048;
 
     /// Decodes the frame at the front of `buf`.
     #[inline]

@@ -31,7 +31,7 @@ use crate::slots::PeerClass;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an active connection responds with `GO_AWAY` during shutdown; see [`Session::follows_go_away`].
 const GO_AWAY: Duration = Duration::from_millis(500);
-/// Number of consecutive reads after which a connection yields to other tasks.
+/// Number of successful reads after which a connection yields to other tasks.
 const READS_BEFORE_YIELD: u32 = 64;
 /// A read that leaves data in the socket counts as this many.
 const FULL_READ: u32 = 8;
@@ -295,13 +295,10 @@ impl Connection {
                         last_activity = Instant::now();
                         self.handle_frames(session, last_activity, false).await?;
                         may_have_input = !is_drained;
-                        // The task usually waits after a drained read, but another thread may see new data first.
+                        // A drained read counts too: if more data has already arrived, the task does not wait.
                         reads += if is_drained { 1 } else { FULL_READ };
                     } else {
                         reads = 0;
-                    }
-                    if !may_have_input {
-                        self.input.shrink()?;
                     }
                     // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
                     if reads >= READS_BEFORE_YIELD {
@@ -344,6 +341,10 @@ impl Connection {
             if !self.out.is_empty() {
                 self.write().await?;
                 last_activity = Instant::now();
+            }
+            if !may_have_input {
+                // After the write: this can close the connection, and sends that are stored must get their responses.
+                self.input.shrink()?;
             }
             if !may_have_input && self.out.capacity() > MAX_IDLE_WRITE_BUFFER {
                 // Retain some capacity: an empty buffer would be reallocated at every doubling during the next batch.

@@ -84,7 +84,7 @@ impl ReadBuffer {
         Ok(())
     }
 
-    /// Shrinks the buffer to the bytes that are not handled yet. Called when reading pauses.
+    /// Shrinks the buffer to the bytes that are not handled yet. Called when the socket is empty or reading pauses.
     pub fn shrink(&mut self) -> Result<(), CloseReason> {
         if self.filled == 0 {
             self.replace(Vec::new());

@@ -34,15 +34,16 @@ struct Block {
     /// The store's truncation count when the block was read.
     truncations: u64,
     data: Vec<u8>,
-    /// Bytes copied out of it so far.
-    consumed: usize,
+    /// Bytes that it still has to serve before it is released. `None` if it stays until another block takes its slot.
+    unserved: Option<usize>,
 }
 
 impl BlockCache {
     /// Creates an empty cache. Memory is allocated only when blocks are read.
     pub fn new(budget: usize) -> BlockCache {
         let block_bytes = (budget / 16).clamp(512, MAX_BLOCK_BYTES);
-        let slots = (0..(budget / block_bytes).max(1)).map(|_| Mutex::default()).collect();
+        let slots =
+            (0..(budget / block_bytes).saturating_sub(MAX_SPARES).max(1)).map(|_| Mutex::default()).collect();
         BlockCache { slots, block_bytes: block_bytes as u64, spares: Mutex::default() }
     }
 
@@ -53,8 +54,8 @@ impl BlockCache {
         let rest = rest.unwrap_or_default();
         let len = rest.len().min((range.end - range.start) as usize);
         out.extend_from_slice(&rest[..len]);
-        block.consumed += len;
-        if len > 0 && block.consumed >= block.data.len() {
+        block.unserved = block.unserved.map(|unserved| unserved.saturating_sub(len));
+        if len > 0 && block.unserved == Some(0) {
             let mut spares = self.spares.lock();
             if spares.len() < MAX_SPARES {
                 spares.push(std::mem::take(&mut block.data));
@@ -104,6 +105,8 @@ impl Store {
         {
             return Ok(copied);
         }
+        // A block that is needed again after its release has several readers.
+        let is_shared = block.unserved == Some(0) && block.at / block_bytes == number;
         let mut data = spares.lock().pop().unwrap_or_else(|| std::mem::take(&mut block.data));
         // Release the slot, so that other readers do not wait for this disk read.
         drop(block);
@@ -122,7 +125,7 @@ impl Store {
             }
             read => read?,
         }
-        let mut block = Block { at, truncations, data, consumed: 0 };
+        let mut block = Block { at, truncations, unserved: (!is_shared).then_some(data.len()), data };
         let copied = self.blocks.consume(&mut block, range, out);
         *slot.lock() = block;
         Ok(copied)

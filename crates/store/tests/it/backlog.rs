@@ -49,10 +49,23 @@ fn cached_block_serves_other_queues_without_disk_reads() {
 }
 
 #[test]
-fn consumed_blocks_are_released_and_read_again_for_a_later_consumer() {
-    let (_, store) = backlog();
-    for queue in (0..QUEUES).cycle().take(3 * QUEUES as usize) {
-        assert_eq!(numbers(&store, "T", queue as u32), of_queue(queue, 0..200));
+fn a_consumed_block_is_released_but_stays_once_a_second_group_needs_it() {
+    let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
+    let store = open(&disk);
+    fill(&store, 0..200);
+    push_out_of_the_tail_cache(&store);
+    let read_all = || {
+        (0..QUEUES as u32).try_for_each(|queue| {
+            let mut entries = Vec::new();
+            store.queue("T", queue).unwrap().entries(0, 50, true, &mut entries).unwrap();
+            store.read_entries(&entries, false, &mut Vec::new())
+        })
+    };
+    for is_cached in [false, true] {
+        read_all().unwrap();
+        disk.begin(Fault::ColdReads);
+        assert_eq!(read_all().is_ok(), is_cached);
+        disk.heal();
     }
 }
 
