@@ -86,7 +86,8 @@ table! {
     /// Bytes at the end of the log that stay in the page cache. Older pages are evicted when page allocation slows down
     /// appends. 0 disables eviction.
     pageCacheKeepBytes: Bytes(0..=64 << 30) = 128 << 20, Restart;
-    /// Bytes at the end of the log that a master caches in memory. Reading a backlog uses up to 25% more.
+    /// Bytes at the end of the log that a master caches in memory; a slave caches a quarter. Reading a backlog uses up
+    /// to 25% more.
     tailCacheBytes: Bytes(1 << 20..=64 << 30) = 64 << 20, Restart;
     /// Hours of the day at which expired segments are deleted, as in `04` or `04;16`. Unlike in Java, they are in UTC.
     deleteWhen: Text = "04", Restart(ValueForm::HoursOfDay);

@@ -28,6 +28,15 @@ impl TailCache {
 
     /// Adds a run that was written at a physical offset.
     pub fn append(&mut self, at: u64, run: &[u8]) {
+        self.append_within(self.budget, at, run);
+    }
+
+    /// Adds a run that a slave has received. Few read from a slave, so it keeps only what a new master needs first.
+    pub fn append_replicated(&mut self, at: u64, run: &[u8]) {
+        self.append_within(self.budget / 4, at, run);
+    }
+
+    fn append_within(&mut self, budget: usize, at: u64, run: &[u8]) {
         if let Some(last) = self.chunks.back_mut()
             && last.base + last.data.len() as u64 == at
             && last.data.capacity() - last.data.len() >= run.len()
@@ -36,7 +45,7 @@ impl TailCache {
             return;
         }
         let size = CHUNK_BYTES.max(run.len());
-        let mut data = self.evict(size);
+        let mut data = self.evict(budget, size);
         data.clear();
         data.reserve_exact(size);
         self.bytes += data.capacity();
@@ -53,7 +62,7 @@ impl TailCache {
             return run;
         }
         let size = run.capacity();
-        let mut reuse = self.evict(size);
+        let mut reuse = self.evict(self.budget, size);
         reuse.clear();
         // Match the size of the taken buffer, so that the next batch need not grow it.
         reuse.reserve_exact(size);
@@ -62,10 +71,10 @@ impl TailCache {
         reuse
     }
 
-    /// Evicts the oldest chunks until `size` more bytes fit. Returns an evicted buffer for reuse.
-    fn evict(&mut self, size: usize) -> Vec<u8> {
+    /// Evicts the oldest chunks until `size` more bytes fit in `budget`. Returns an evicted buffer for reuse.
+    fn evict(&mut self, budget: usize, size: usize) -> Vec<u8> {
         let mut reuse = Vec::new();
-        while self.bytes + size > self.budget {
+        while self.bytes + size > budget {
             let Some(chunk) = self.chunks.pop_front() else { break };
             self.bytes -= chunk.data.capacity();
             if chunk.data.capacity() <= CHUNK_BYTES {
@@ -145,6 +154,14 @@ mod tests {
             c.append(to, &[2; 1000]);
             assert_eq!(c.get(to, 1000), Some(&[2; 1000][..]), "{to}");
         }
+    }
+
+    #[test]
+    fn a_slave_uses_a_quarter_of_the_budget() {
+        let (mut c, run) = (TailCache::new(8 * CHUNK_BYTES), vec![1; CHUNK_BYTES]);
+        (0..8).for_each(|i| c.append(i * CHUNK_BYTES as u64, &run));
+        c.append_replicated(8 * CHUNK_BYTES as u64, &run);
+        assert_eq!(c.bytes(), 2 * CHUNK_BYTES);
     }
 
     #[test]

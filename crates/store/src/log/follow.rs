@@ -115,7 +115,7 @@ impl Store {
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
         // This broker may be the next master, whose consumers and slaves then need the newest records first.
-        self.cache.write().append(begin, bytes);
+        self.cache.write().append_replicated(begin, bytes);
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(end, Ordering::Release);
         let mut repeated = (0, None);
