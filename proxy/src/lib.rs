@@ -1,7 +1,8 @@
 //! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers. It holds no durable state.
 //!
 //! - [`run`]: startup and shutdown; [`config`]: the settings; `metrics`; `state`: state shared by all calls
-//! - `server`: connections; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2; [`v2`]: generated types
+//! - `server`: connections; `executor`: runs their calls; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2;
+//!   [`v2`]: generated types
 //! - `router`: dispatch by path; `call`: caller and deadline; `acl`: access control; `service`: the handlers
 //! - `message`, `names`, `error`: conversions between the two protocols, without I/O; `decoded_size`: a request's memory
 //! - `clients`: budget and liveness by client id; `presence`: shares the liveness between proxies; `sessions`: the
