@@ -27,6 +27,8 @@ const TOPIC: &str = "T";
 const BODY: usize = 1000;
 /// The scrubber is off, so only a read or a restart detects damage.
 const CONFIG: &[(&str, &str)] = &[("mappedFileSizeCommitLog", "262144"), ("scrubBytesPerSecond", "0")];
+/// In addition, the tail cache holds only the newest segment, so that reads of the first go to the disk.
+const UNCACHED: &[(&str, &str)] = &[CONFIG[0], CONFIG[1], ("tailCacheBytes", "1048576")];
 
 /// A group without load, and what was sent to queue 0 of [`TOPIC`].
 struct IdleGroup {
@@ -319,10 +321,9 @@ fn after_a_power_cut_a_group_does_not_skip_what_is_sent_later() {
 
 #[test]
 fn a_consumer_gets_another_members_copy_of_a_damaged_message() {
-    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 300);
+    let idle = IdleGroup::start(&Setup { config: UNCACHED, ..Setup::default() }, 300);
     let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_healthy()));
     let [body, header] = [5, 100].map(|offset| physical(idle.master(), offset));
-    // A slave keeps nothing in its cache.
     flip(group.broker(slave), body + 200);
     flip(group.broker(slave), header + 58);
     idle.assert_has_everything(slave);
@@ -331,7 +332,7 @@ fn a_consumer_gets_another_members_copy_of_a_damaged_message() {
 
 #[test]
 fn without_a_copy_a_consumer_gets_an_error_and_the_messages_are_named() {
-    let idle = IdleGroup::start(&Setup { members: 2, config: CONFIG, ..Setup::default() }, 300);
+    let idle = IdleGroup::start(&Setup { members: 2, config: UNCACHED, ..Setup::default() }, 300);
     let (group, slave) = (&idle.group, idle.group.next(idle.group.wait_healthy()));
     let body = physical(idle.master(), 5) + 200;
     group.brokers().for_each(|broker| flip(broker, body));
