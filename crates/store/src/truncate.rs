@@ -101,8 +101,11 @@ impl Store {
             self.set_end(|segments| segments.retain(|s| s.base <= point.segment.base), to);
             self.truncations.fetch_add(1, Ordering::AcqRel);
             *spare = None;
+            // Only a scan finds the queue offsets at which a hole begins. With those of the records after it, its own
+            // records would count as duplicates when they are replicated again.
+            let removes_hole = self.has_hole_in(to..u64::MAX);
             self.holes.lock().retain(|hole| hole.start < to);
-            changed = if point.segment.base == tail.segment.base && !undone {
+            changed = if point.segment.base == tail.segment.base && !undone && !removes_hole {
                 self.truncate_active(&point, &mut tail).inspect_err(stop)?
             } else {
                 self.truncate_and_recover(&point, &mut tail).inspect_err(stop)?

@@ -341,6 +341,21 @@ fn log_scan_continues_after_a_hole() {
 }
 
 #[test]
+fn records_of_a_hole_that_is_truncated_and_replicated_again_are_indexed() {
+    // The first block of the active segment, and a later one.
+    for at in [10, 4096 + 10] {
+        let (master, _, disk) = replicas();
+        flip(&disk, &segment(2 * SEGMENT), at);
+        let store = open(&disk);
+        store.resolve_holes(true).unwrap();
+        let hole = store.first_hole().expect("intact records follow the damage");
+        store.truncate(store.intact_end(hole).unwrap()).unwrap();
+        follow(&master, &store, &mut Random::new(1)).unwrap();
+        assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES), "damage at {at}");
+    }
+}
+
+#[test]
 fn the_last_block_keeps_its_checksum_when_the_log_is_truncated() {
     let (_, _, disk) = replicas();
     let store = open(&disk);
