@@ -1,4 +1,4 @@
-//! Counts the broker's user-space instructions per operation with callgrind. A count is repeatable within about two
+//! Counts the broker's user-space instructions per operation with callgrind. A count is repeatable within a few
 //! percent even on a busy machine, so it is used to detect regressions. Subtracting a shorter run from a longer one
 //! removes the cost of startup, preparation and shutdown.
 
@@ -173,7 +173,7 @@ fn count(env: &Environment, operation: Operation, repeats: u64) -> Result<f64> {
     let mut command = Command::new("valgrind");
     command.args(["--tool=callgrind", &format!("--callgrind-out-file={}", profile(env, operation))]);
     // Valgrind hides the CPU's SHA instructions, and their software fallback would be two thirds of a signed send.
-    command.args(["--toggle-collect=sha1::compress::soft::compress", "--collect-atstart=yes"]);
+    command.args(["--toggle-collect=sha1::block_api::compress", "--collect-atstart=yes"]);
     // Disable the scrub: its work depends on the duration of the run, not on the number of operations.
     command.arg(&env.program).env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
     let server = start_gantry(Ack::Written, &Environment { security, ..env.clone() }, command)?;
