@@ -237,12 +237,18 @@ impl Member {
         };
         let found = Identity::find(config).ok().flatten();
         let store_id = found.map(|identity| identity.store_id);
-        self.state.lock().phase = Phase::Blocked { state, store_id };
         // The name of the variant is the reason that conditions and events use.
         let reason = format!("{state:?}: {reason}");
         if self.health.ready().err().as_ref() != Some(&reason) {
             error!("not serving requests: {reason}");
         }
+        self.enter(Phase::Blocked { state, store_id }, reason);
+    }
+
+    /// Enters a phase in which the member is not ready. The lock keeps a status from pairing it with another phase's reason.
+    fn enter(&self, phase: Phase, reason: String) {
+        let mut state = self.state.lock();
+        state.phase = phase;
         self.health.set_not_ready(reason);
     }
 
@@ -255,8 +261,7 @@ impl Member {
 
     /// Enters the recovering phase once the store is known to be this member's.
     pub fn begin_recovery(&self, identity: Identity) {
-        self.state.lock().phase = Phase::Recovering { store_id: identity.store_id };
-        self.health.set_not_ready("recovering the store");
+        self.enter(Phase::Recovering { store_id: identity.store_id }, "recovering the store".to_owned());
     }
 
     /// Enters the serving phase and applies any settings that arrived during recovery.
@@ -283,11 +288,13 @@ impl Member {
 
     /// Returns the status for the admin port.
     pub fn status(&self) -> AdminStatus {
-        let State { phase, live, rejection, .. } = self.state.lock().clone();
+        let (State { phase, live, rejection, .. }, unready) = {
+            let state = self.state.lock();
+            (state.clone(), self.health.ready().err())
+        };
         let config = live.as_ref().map_or(&self.base.config, |live| &live.config);
         let mut status = status::build(&phase, config);
         status.config_revision = live.as_ref().map_or(0, |live| live.revision);
-        let unready = self.health.ready().err();
         status.ready = unready.is_none();
         // While waiting for live settings, the readiness reason already includes the rejection.
         let rejection =
