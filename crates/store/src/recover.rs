@@ -15,7 +15,7 @@ use crate::config::StoreConfig;
 use crate::disk::{self, Create, Disk};
 use crate::dropped::DeletedTopics;
 use crate::index::keys::{ActiveKeys, Keys};
-use crate::index::queue::Entry;
+use crate::index::queue::{Entry, Row};
 use crate::index::record::{Indexed, index_record};
 use crate::index::sealed::{self, DirectoryRow, IndexFile};
 use crate::index::table::{MAX_QUEUES, QueueTable};
@@ -311,6 +311,25 @@ fn is_outdated(file: &IndexFile, dropped: &DeletedTopics) -> bool {
     file.covers == file.base || file.omitted_topics.iter().any(|topic| !dropped.covers(topic, file.base))
 }
 
+/// Returns whether a queue resumes in an index file after the offset at which it ended before. An earlier release could
+/// leave records out of the index in this way, when a slave truncated a hole and replicated it again.
+fn skips_offsets(file: &IndexFile, rows: &[DirectoryRow], dropped: &DeletedTopics, r: &Recovered) -> bool {
+    // Where older segments were deleted, a queue that is not known yet may begin at any offset.
+    let knows_all_queues = file.base == 0 || !r.segments.is_empty();
+    let is_late = |row: &&DirectoryRow| match r.queues.get(&row.topic, row.queue) {
+        Some(queue) => row.row.first > queue.next(),
+        None => knows_all_queues && row.row.count > 0 && row.row.first > 0,
+    };
+    // A hole explains missing offsets, and a scan would not find them.
+    let late = rows.iter().filter(is_late).find(|row| r.holes.is_empty() && !is_dropped(row, file, dropped));
+    let Some(DirectoryRow { topic, queue, row: Row { first, .. } }) = late else { return false };
+    warn!(
+        base = file.base,
+        "index file omits offsets of {topic}/{queue} before {first}, scanning its segment"
+    );
+    true
+}
+
 fn has_valid_queue_id(row: &DirectoryRow) -> bool {
     if row.queue >= MAX_QUEUES {
         warn!(topic = row.topic, queue = row.queue, "skipping an index file row with an invalid queue id");
@@ -329,7 +348,8 @@ fn recover_segment(
 ) -> Result<Option<ScanEnd>, OpenError> {
     (context.progress)();
     let mut index = usable_index(context, segment);
-    let outdated = index.take_if(|(file, _)| is_outdated(file, dropped));
+    let outdated =
+        index.take_if(|(file, rows)| is_outdated(file, dropped) || skips_offsets(file, rows, dropped, r));
     if let Some((file, rows)) = &index
         && file.covers == segment.end()
     {

@@ -7,7 +7,7 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::{Keep, RetentionPolicy};
 use store::set_aside::Kind;
-use store::{Epoch, ReadError, Scrub, Store, StoreConfig};
+use store::{Epoch, QueueStarts, ReadError, Scrub, Store, StoreConfig};
 use testkit::random::Random;
 
 use crate::harness::{append, assert_same, copy_of, fill, follow, numbered, numbers};
@@ -352,6 +352,33 @@ fn records_of_a_hole_that_is_truncated_and_replicated_again_are_indexed() {
         store.truncate(store.intact_end(hole).unwrap()).unwrap();
         follow(&master, &store, &mut Random::new(1)).unwrap();
         assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES), "damage at {at}");
+    }
+}
+
+#[test]
+fn index_file_that_omits_the_first_records_of_a_queue_is_rebuilt() {
+    let (master, _, intact_disk) = replicas();
+    let mut entries = Vec::new();
+    master.queue("T", 0).unwrap().entries(0, usize::MAX, true, &mut entries).unwrap();
+    // The last segment gets its index file when the store is closed.
+    for base in [0, SEGMENT, 2 * SEGMENT] {
+        let first = entries.iter().find(|entry| entry.physical >= base).unwrap().queue_offset + 3;
+        // A replica whose queue starts too late writes such a file.
+        let faulty_disk = MemoryDisk::new(1 << 24);
+        let faulty = open(&faulty_disk);
+        faulty.record_starts(QueueStarts { physical: 0, queues: vec![("T".to_owned(), 0, first)] }).unwrap();
+        follow(&master, &faulty, &mut Random::new(1)).unwrap();
+        faulty.close();
+        let disk = copy_of(&intact_disk);
+        for path in [format!("/s/index/{base:020}.idx"), format!("/s/checksums/{base:020}.idx")] {
+            let content = read_all(&faulty_disk, Path::new(&path)).unwrap().unwrap();
+            disk.open(Path::new(&path), Create::Fresh).unwrap().write_at(&content, 0).unwrap();
+        }
+        let store = open(&disk);
+        assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES), "segment {base}");
+        store.close();
+        drop(store);
+        assert_eq!(open(&disk).opened().scanned, 0, "the index file of segment {base} is replaced");
     }
 }
 
