@@ -192,32 +192,22 @@ impl Fixture {
         ack::ack(&self.broker.pop_context(), &got.request(), self.now).map_err(|error| error.code)
     }
 
+    fn changed_handle<'a>(&self, got: &'a Delivery, to: &ChangeInvisibleTime) -> Option<Handle<'a>> {
+        let context = self.broker.pop_context();
+        let new = ack::change(&context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
+        Some(Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() })
+    }
+
     pub fn change(&self, got: &Delivery, invisible_time: i64, suspend: bool) -> Option<Delivery> {
-        let to = ChangeInvisibleTime { invisible_time, suspend, renew: false };
-        let new = ack::change(
-            &self.broker.pop_context(),
-            &got.request(),
-            &to,
-            ack::Extensions::default(),
-            self.now,
-        )
-        .ok()?;
-        let handle = Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() };
+        let handle =
+            self.changed_handle(got, &ChangeInvisibleTime { invisible_time, suspend, renew: false })?;
         Some(Delivery { handle: handle.to_string(), ..got.clone() })
     }
 
     /// Returns when the message becomes visible.
     pub fn renew(&self, got: &Delivery, invisible_time: i64) -> Option<i64> {
         let to = ChangeInvisibleTime { invisible_time, suspend: false, renew: true };
-        let new = ack::change(
-            &self.broker.pop_context(),
-            &got.request(),
-            &to,
-            ack::Extensions::default(),
-            self.now,
-        )
-        .ok()?;
-        Some(new.pop_time + new.invisible_time)
+        self.changed_handle(got, &to).map(|handle| handle.popped_ms + handle.invisible_ms)
     }
 
     pub fn advance(&mut self, ms: i64) {

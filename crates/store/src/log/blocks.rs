@@ -22,8 +22,8 @@ const MAX_SPARES: usize = 8;
 pub(crate) struct BlockCache {
     slots: Box<[Mutex<Block>]>,
     block_bytes: u64,
-    /// Buffers of blocks that have just been consumed. Unlike the one in a block's own slot, they are still in the CPU's
-    /// cache, which makes filling, verifying and copying the next block much cheaper.
+    /// Buffers of blocks that have just been consumed. Unlike the one in a block's own slot, they are likely to be in the
+    /// CPU's cache when the next block is read into them.
     spares: Mutex<Vec<Vec<u8>>>,
 }
 
