@@ -1,9 +1,14 @@
-//! Long-polls the leader of each cluster's controllers and triggers a reconcile when its state changes. Services are
-//! then redirected as soon as a master is replaced, whereas Kubernetes needs almost a minute to detect a lost node.
+//! Long-polls each cluster's controllers and triggers a reconcile when their state changes. Services are then
+//! redirected as soon as a master is replaced, whereas Kubernetes needs almost a minute to detect a lost node.
+//!
+//! Followers are polled too. A leader on a lost node leaves its poll open until the timeout, but a follower reports a
+//! new revision as soon as it becomes the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
@@ -14,59 +19,73 @@ use crate::queue::Queue;
 /// Minimum time between polls, in case a request fails or returns immediately.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The controller leader's admin port, and the last revision that it reported.
-pub type LeaderRevision = (AdminPort, u64);
+/// The admin port of each controller that responded, and the revision that it reported.
+pub type Revisions = Vec<(AdminPort, u64)>;
 
 /// Watches one cluster's controllers for state changes. Stops when dropped.
 #[derive(Debug)]
 pub struct ElectionWatcher {
-    leader_revision: LeaderRevision,
+    revisions: Revisions,
     task: JoinHandle<()>,
 }
 
-/// Returns the controller that reports itself as the leader.
-pub fn leader(probes: &Probes, responses: &ProbeResults) -> Option<LeaderRevision> {
-    probes.controllers.iter().find_map(|(pod, port)| {
-        let response = responses.controllers.get(pod)?.known().filter(|response| response.is_leader)?;
-        Some((port.clone()?, response.revision))
-    })
+/// Why the polling of a controller ended.
+enum Change {
+    NewRevision,
+    NoResponse,
+}
+
+/// Returns the revisions to watch, or `None` if no controller responded.
+pub fn revisions(probes: &Probes, responses: &ProbeResults) -> Option<Revisions> {
+    let revision = |(pod, port): &(String, Option<AdminPort>)| {
+        Some((port.clone()?, responses.controllers.get(pod)?.known()?.revision))
+    };
+    Some(Revisions::from_iter(probes.controllers.iter().filter_map(revision))).filter(|all| !all.is_empty())
 }
 
 impl ElectionWatcher {
-    /// Starts a task that queues the cluster once, when the leader reports a new revision or stops responding.
+    /// Starts a task that queues the cluster once, when a controller reports a new revision or stops responding.
     pub fn start(
-        leader_revision: LeaderRevision,
+        revisions: Revisions,
         members: Arc<dyn Members>,
         queue: Arc<Queue>,
         key: ClusterKey,
     ) -> ElectionWatcher {
-        let (port, revision) = leader_revision.clone();
+        let watched = revisions.clone();
         let task = tokio::spawn(async move {
-            loop {
-                let earliest = Instant::now() + MIN_POLL_INTERVAL;
-                let latest =
-                    members.controller(&port, Some(revision)).await.known().map(|response| response.revision);
-                if latest.is_some_and(|latest| latest != revision) {
-                    return queue.enqueue_urgent(&key);
-                }
-                sleep_until(earliest).await;
-                if latest.is_none() {
-                    return queue.enqueue(&key);
-                }
+            let polls = watched.iter().map(|(port, revision)| poll_until_change(&*members, port, *revision));
+            match FuturesUnordered::from_iter(polls).next().await {
+                Some(Change::NewRevision) => queue.enqueue_urgent(&key),
+                Some(Change::NoResponse) => queue.enqueue(&key),
+                None => {}
             }
         });
-        ElectionWatcher { leader_revision, task }
+        ElectionWatcher { revisions, task }
     }
 
-    /// Returns whether the task is still running for this leader and revision.
-    pub fn is_watching(&self, leader_revision: &LeaderRevision) -> bool {
-        self.leader_revision == *leader_revision && !self.task.is_finished()
+    /// Returns whether the task is still running for these controllers and revisions.
+    pub fn is_watching(&self, revisions: &Revisions) -> bool {
+        self.revisions == *revisions && !self.task.is_finished()
     }
 }
 
 impl Drop for ElectionWatcher {
     fn drop(&mut self) {
         self.task.abort();
+    }
+}
+
+async fn poll_until_change(members: &dyn Members, port: &AdminPort, revision: u64) -> Change {
+    loop {
+        let earliest = Instant::now() + MIN_POLL_INTERVAL;
+        let latest = members.controller(port, Some(revision)).await.known().map(|response| response.revision);
+        if latest.is_some_and(|latest| latest != revision) {
+            return Change::NewRevision;
+        }
+        sleep_until(earliest).await;
+        if latest.is_none() {
+            return Change::NoResponse;
+        }
     }
 }
 
@@ -80,23 +99,28 @@ mod tests {
     use crate::members::fake::FakeMembers;
 
     #[tokio::test(start_paused = true)]
-    async fn cluster_is_queued_only_when_the_revision_changes_or_the_leader_stops_responding() {
-        let port = AdminPort {
-            address: ([127, 0, 0, 1], 1).into(),
+    async fn cluster_is_queued_only_when_any_controller_has_a_new_revision_or_stops_responding() {
+        let ports = [1, 2, 3].map(|port| AdminPort {
+            address: ([127, 0, 0, 1], port).into(),
             token: Token(String::new()),
             caller: Default::default(),
+        });
+        let controllers = ports.iter().map(|port| (port.address.to_string(), Some(port.clone()))).collect();
+        let probes = Probes { controllers, ..Probes::default() };
+        let response = |port: &AdminPort, revision| {
+            let is_leader = *port == ports[0];
+            (port.address, ObservedController { revision, is_leader, ..ObservedController::default() })
         };
-        let response_at =
-            |revision| (port.address, ObservedController { revision, ..ObservedController::default() });
-        for next_revision in [Some(8), None] {
+        for (port, next_revision) in ports.iter().flat_map(|port| [(port, Some(8)), (port, None)]) {
             let (members, queue, key) =
                 (Arc::new(FakeMembers::default()), Arc::new(Queue::default()), ClusterKey::new("ns", "mq"));
-            members.responses.lock().controllers = [response_at(7)].into();
-            let _watcher =
-                ElectionWatcher::start((port.clone(), 7), members.clone(), queue.clone(), key.clone());
+            members.responses.lock().controllers = ports.iter().map(|port| response(port, 7)).collect();
+            let revisions = revisions(&probes, &probes.run(&*members).await).unwrap();
+            let _watcher = ElectionWatcher::start(revisions, members.clone(), queue.clone(), key.clone());
             assert!(timeout(Duration::from_secs(60), queue.next()).await.is_err());
-            members.responses.lock().controllers = next_revision.map(response_at).into_iter().collect();
-            assert_eq!(timeout(Duration::from_secs(3), queue.next()).await, Ok(key));
+            members.responses.lock().controllers.remove(&port.address);
+            members.responses.lock().controllers.extend(next_revision.map(|next| response(port, next)));
+            assert_eq!(timeout(Duration::from_secs(3), queue.next()).await, Ok(key), "{}", port.address);
         }
     }
 }

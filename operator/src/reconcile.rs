@@ -105,11 +105,11 @@ impl Reconciler {
         let queries = addresses.queries();
         drop(addresses);
         let responses = queries.run(&*self.observer.members).await;
-        state.election_watcher = elections::leader(&queries, &responses).map(|leader_revision| {
-            let known = state.election_watcher.take().filter(|watcher| watcher.is_watching(&leader_revision));
+        state.election_watcher = elections::revisions(&queries, &responses).map(|revisions| {
+            let known = state.election_watcher.take().filter(|watcher| watcher.is_watching(&revisions));
             known.unwrap_or_else(|| {
                 ElectionWatcher::start(
-                    leader_revision,
+                    revisions,
                     self.observer.members.clone(),
                     self.queue.clone(),
                     key.clone(),

@@ -36,7 +36,7 @@ pub struct ClusterState {
     pub uncached_objects: BTreeMap<ObjectRef, Option<Value>>,
     /// Used while another operator manages the cluster.
     pub other_owner: OtherOwnerState,
-    /// Set while the cluster's controllers have a leader.
+    /// Set while any of the cluster's controllers responds.
     pub election_watcher: Option<ElectionWatcher>,
     /// The child resources that the API server stored differently from how they were last written.
     pub admitted: BTreeMap<ObjectRef, Admitted>,

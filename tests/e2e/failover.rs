@@ -113,22 +113,27 @@ fn kill(cluster: &Cluster<'_>, _: &Load) {
     cluster.kube.kill(&cluster.namespace, &master(cluster));
 }
 
-/// Disconnects the master's node. The load runs on node 3. Prefers a node without an operator, because the operator has
-/// to redirect the Service.
+/// Disconnects the master's node. The load runs on node 3. Spares the node of the leading operator, which has to
+/// redirect the Service.
 fn cut_off(cluster: &Cluster<'_>, load: &Load) {
     let is_on = |pod: &Value, node: u32| pod["spec"]["nodeName"] == format!("node{node}");
     let operators = cluster.kube.list(&format!("/api/v1/namespaces/{SYSTEM}/pods"));
-    let node = if operators.iter().any(|pod| is_on(pod, 1)) { 2 } else { 1 };
+    let leases = cluster.kube.list(&format!("/apis/coordination.k8s.io/v1/namespaces/{SYSTEM}/leases"));
+    let holder = leases[0]["spec"]["holderIdentity"].as_str().expect("an operator holds the lease");
+    let node =
+        if operators.iter().any(|pod| holder.starts_with(pod_name(pod)) && is_on(pod, 1)) { 2 } else { 1 };
     let member =
         (0..3).find(|ordinal| cluster.pod(&cluster.broker(0, *ordinal)).is_some_and(|pod| is_on(&pod, node)));
     switch_master_to(cluster, member.expect("a member on every node"));
     let before = epoch(cluster);
+    let leader = cluster.status()["controllers"]["leader"].as_str().and_then(|pod| cluster.pod(pod));
+    let role = if leader.is_some_and(|pod| is_on(&pod, node)) { "leader" } else { "follower" };
     let away = cluster.kube.without_node(node);
     let begin = Instant::now();
     wait_for_traffic(cluster, load);
     say!(
         "failover",
-        "without node{node} its group took messages within {:.1} s",
+        "without node{node}, whose controller was a {role}, its group took messages within {:.1} s",
         begin.elapsed().as_secs_f64()
     );
     drop(away);

@@ -31,8 +31,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of concurrent calls to admin ports.
 const MAX_CONCURRENT_CALLS: usize = 128;
-/// The maximum number of concurrent long polls. Each cluster with controllers has one.
-const MAX_LONG_POLLS: usize = 512;
+/// The maximum number of concurrent long polls. Each controller has one.
+const MAX_LONG_POLLS: usize = 2_560;
 /// The maximum number of concurrent drain checks, comparisons and copies.
 const MAX_CONCURRENT_CHECKS: usize = 4;
 /// How many times a broker that seems empty is checked, until its commit log is unchanged during a check.
