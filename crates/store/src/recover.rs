@@ -314,8 +314,8 @@ fn is_outdated(file: &IndexFile, dropped: &DeletedTopics) -> bool {
 /// Returns whether a queue resumes in an index file after the offset at which it ended before. An earlier release could
 /// leave records out of the index in this way, when a slave truncated a hole and replicated it again.
 fn skips_offsets(file: &IndexFile, rows: &[DirectoryRow], dropped: &DeletedTopics, r: &Recovered) -> bool {
-    // Where older segments were deleted, a queue that is not known yet may begin at any offset.
-    let knows_all_queues = file.base == 0 || !r.segments.is_empty();
+    // In a log without its beginning, a queue that is not known yet may resume at any offset.
+    let knows_all_queues = r.segments.first().map_or(file.base, |first| first.base) == 0;
     let is_late = |row: &&DirectoryRow| match r.queues.get(&row.topic, row.queue) {
         Some(queue) => row.row.first > queue.next(),
         None => knows_all_queues && row.row.count > 0 && row.row.first > 0,

@@ -383,6 +383,25 @@ fn index_file_that_omits_the_first_records_of_a_queue_is_rebuilt() {
 }
 
 #[test]
+fn queue_that_resumes_in_a_log_without_its_beginning_causes_no_scan() {
+    let [master_disk, disk] = [(); 2].map(|()| MemoryDisk::new(1 << 24));
+    let (master, slave) = (open(&master_disk), open(&disk));
+    slave.reset(SEGMENT).unwrap();
+    for round in 0..2 {
+        append(&master, "rare", 0, &numbered(round, 10), 1000).unwrap();
+        fill(&master, round * MESSAGES..(round + 1) * MESSAGES);
+        follow(&master, &slave, &mut Random::new(1)).unwrap();
+        // Seals the slave's first segment before it knows the queue.
+        slave.flush_now();
+        slave.enforce_retention(0);
+    }
+    slave.close();
+    drop(slave);
+    let slave = open(&disk);
+    assert_eq!((slave.opened().scanned, numbers(&slave, "rare", 0)), (0, vec![1]));
+}
+
+#[test]
 fn the_last_block_keeps_its_checksum_when_the_log_is_truncated() {
     let (_, _, disk) = replicas();
     let store = open(&disk);
