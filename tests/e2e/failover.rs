@@ -118,8 +118,9 @@ fn kill(cluster: &Cluster<'_>, _: &Load) {
 fn cut_off(cluster: &Cluster<'_>, load: &Load) {
     let is_on = |pod: &Value, node: u32| pod["spec"]["nodeName"] == format!("node{node}");
     let operators = cluster.kube.list(&format!("/api/v1/namespaces/{SYSTEM}/pods"));
-    let leases = cluster.kube.list(&format!("/apis/coordination.k8s.io/v1/namespaces/{SYSTEM}/leases"));
-    let holder = leases[0]["spec"]["holderIdentity"].as_str().expect("an operator holds the lease");
+    let path = format!("/apis/coordination.k8s.io/v1/namespaces/{SYSTEM}/leases/gantry-operator");
+    let lease = cluster.kube.get(&path).expect("the operator's lease exists");
+    let holder = lease["spec"]["holderIdentity"].as_str().expect("an operator holds the lease");
     let node =
         if operators.iter().any(|pod| holder.starts_with(pod_name(pod)) && is_on(pod, 1)) { 2 } else { 1 };
     let member =
