@@ -12,15 +12,12 @@ export ONLY
 DENY_WARNINGS = $(if $(filter 1.95.%,$(shell cargo --version)),-D warnings)
 
 MANIFEST = deploy/quickstart.yaml
-# Raft with its store, and the client of object storage, take long to compile. They are built only for a manifest that mentions them.
-FEATURES = $(shell grep -qsi '^[^#]*controller' '$(MANIFEST)' && echo controller; grep -qsE '^[^#]*(s3|gs|az)://' '$(MANIFEST)' && echo cloud)
-# The code for unwinding takes time to compile. Only a controller needs it, to report a damaged state file.
-PANIC = $(if $(findstring controller,$(FEATURES)),unwind,abort)
 
 run: ## a local cluster; MANIFEST=FILE for another than the quickstart, ARGS=... for options of gantry up; Ctrl-C stops it
 	@test -r '$(MANIFEST)' || { echo 'MANIFEST=$(MANIFEST): cannot read this file; examples are in deploy/' >&2; exit 2; }
 	@tests/setup run
-	CARGO_PROFILE_QUICK_PANIC=$(PANIC) cargo run --profile quick --package gantry --no-default-features --features '$(FEATURES)' -- up '$(MANIFEST)' $(ARGS)
+	@echo 'This build is unoptimised. For a fast one, run: cargo install --locked --path cli'
+	cargo run --profile quick --package gantry -- up '$(MANIFEST)' $(ARGS)
 
 test: ## the linters and every test that needs no Kubernetes; ONLY='package(store)' runs only the tests of a nextest filter
 	@tests/setup test

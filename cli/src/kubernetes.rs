@@ -1,5 +1,4 @@
-//! Access to Kubernetes through the kubeconfig, as in kubectl. Commands that do not need it never touch it, and builds
-//! without the `kubernetes` feature exclude it.
+//! Access to Kubernetes through the kubeconfig, as in kubectl. Commands that do not need it never touch it.
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
@@ -8,19 +7,12 @@ use planner::observed::ObservedCluster;
 
 use crate::exit::format_error;
 
-#[cfg(feature = "kubernetes")]
 mod api;
-#[cfg(feature = "kubernetes")]
 pub mod forward;
 pub mod operator_settings;
-#[cfg(not(feature = "kubernetes"))]
-mod stubs;
 pub mod view;
 
-#[cfg(feature = "kubernetes")]
 pub use api::Kubernetes;
-#[cfg(not(feature = "kubernetes"))]
-pub use stubs::{Kubernetes, forward};
 
 /// Maximum number of objects per list request. A cluster has a few hundred.
 const MAX_OBJECTS: u32 = 5_000;

@@ -1,26 +1,23 @@
 //! What `make run` and the images are built with.
 
-use std::fs;
 use std::process::Command;
 
 use tests::command::{output, script};
 
+use crate::layers::root;
+
 #[test]
-fn make_run_builds_only_the_features_that_the_manifest_needs() {
-    let manifest = tempfile::NamedTempFile::new().unwrap();
-    for (text, features) in [
-        ("archive: {}  # or s3://backups\n", ""),
-        ("archive: { url: 'file:///backups' }\n", ""),
-        ("archive:\r\n  url: \"s3://backups\"\r\n", "cloud"),
-        ("restore: { from: { url: gs://backups } }\n", "cloud"),
-        ("mode: Controller\nurl: az://backups\n", "controller cloud"),
-    ] {
-        fs::write(&manifest, text).unwrap();
+fn make_run_builds_the_same_program_for_every_manifest() {
+    let commands_for = |manifest: &str| {
         let mut make = Command::new("make");
-        make.args(["--dry-run", "run", &format!("MANIFEST={}", manifest.path().display())]);
-        let commands = output(make.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")));
-        assert!(commands.contains(&format!("--features '{features}' ")), "{text}{commands}");
-    }
+        make.args(["--dry-run", "run", &format!("MANIFEST={manifest}")]);
+        output(make.current_dir(root())).replace(manifest, "MANIFEST")
+    };
+
+    let quickstart = commands_for("deploy/quickstart.yaml");
+    assert!(quickstart.contains("\ncargo run --profile quick --package gantry -- up "), "{quickstart}");
+    assert_eq!(commands_for("deploy/failover.yaml"), quickstart);
+    assert_eq!(commands_for("deploy/archive/backup.yaml"), quickstart);
 }
 
 #[test]

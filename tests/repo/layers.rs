@@ -134,8 +134,14 @@ fn programs_are_at_the_root_and_libraries_in_crates() {
     let known: BTreeSet<&str> = ALLOWED_DEPENDENCIES.iter().map(|(name, _)| *name).collect();
     for member in workspace() {
         assert!(known.contains(member.name.as_str()), "{} has no line in ALLOWED_DEPENDENCIES", member.name);
-        let parent =
-            if member.has_program || member.name == "tests" { root() } else { root().join("crates") };
+        let parent = if member.has_program || member.name == "tests" {
+            root()
+        } else if member.name == "local" {
+            // It depends on the servers, which nothing in `crates` may do.
+            root().join("cli")
+        } else {
+            root().join("crates")
+        };
         assert_eq!(member.dir, parent.join(&member.name), "{} lives elsewhere", member.name);
         // `cargo install --git URL gantry` finds the command by its package.
         let package = if member.name == "cli" { "gantry" } else { &member.name };

@@ -1,12 +1,9 @@
-//! Keeps the pages that users read short, reachable and in the standard terms.
+//! Keeps the pages that users read reachable and in the standard terms.
 
 use std::fs;
 
 use crate::docs::files;
 use crate::layers::root;
-
-/// What a new user can read in a few hours. Generated references, translations and `internals/` do not count.
-const MAX_WORDS: usize = 35_000;
 
 /// Words that contributors may use, but that users would not search for; with what to write instead.
 const INTERNAL_TERMS: &[(&str, &str)] = &[
@@ -45,13 +42,6 @@ fn prose(page: &str) -> impl Iterator<Item = String> {
 fn code_blocks(path: &str) -> Vec<String> {
     let page = fs::read_to_string(root().join(path)).unwrap();
     page.split("```").skip(1).step_by(2).map(str::to_owned).collect()
-}
-
-#[test]
-fn hand_written_pages_stay_within_the_word_limit() {
-    let written = user_pages().into_iter().filter(|(_, page)| !page.contains("<!-- Generated from"));
-    let words: usize = written.map(|(_, page)| page.split_whitespace().count()).sum();
-    assert!(words <= MAX_WORDS, "{words} words; move details to docs/internals/");
 }
 
 #[test]

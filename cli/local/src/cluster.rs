@@ -239,9 +239,6 @@ impl Cluster {
 }
 
 fn can_run(manifest: &Validated) -> Result<(), StartError> {
-    if !cfg!(feature = "controller") && manifest::resolve(manifest).controllers.is_some() {
-        return Err(StartError::WithoutControllers);
-    }
     match manifest.cluster().spec.version.as_ref().filter(|wanted| is_later(wanted, CURRENT)) {
         None => Ok(()),
         Some(wanted) => Err(StartError::Version { wanted: wanted.clone(), own: CURRENT }),

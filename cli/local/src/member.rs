@@ -51,10 +51,7 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
         stop_with_the_runner(shutdown.clone());
         match member.role {
             Role::NameServer => run_name_server(&settings, shutdown).await,
-            #[cfg(feature = "controller")]
             Role::Controller => run_controller(&settings, member.live.clone(), shutdown).await,
-            #[cfg(not(feature = "controller"))]
-            Role::Controller => Err(crate::StartError::WithoutControllers.into()),
             Role::Proxy => run_proxy(&settings, shutdown).await,
             Role::Gateway => run_gateway(&settings, shutdown).await,
             Role::Broker => run_broker(settings, member.live.clone(), ports, shutdown).await,
@@ -86,7 +83,6 @@ async fn run_name_server(settings: &[(String, String)], shutdown: Shutdown) -> a
     Ok(namesrv::run(config, listeners, shutdown).await?)
 }
 
-#[cfg(feature = "controller")]
 async fn run_controller(
     settings: &[(String, String)],
     live: Option<PathBuf>,

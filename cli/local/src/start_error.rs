@@ -17,12 +17,6 @@ pub enum StartError {
          set it to {own:?} or use gantry {wanted}"
     )]
     Version { wanted: String, own: &'static str },
-    /// The manifest needs controllers, but the `controller` feature is disabled.
-    #[error(
-        "spec.brokers.replication.mode: Controller: this gantry was built without the feature `controller`; \
-         build it with `make run FEATURES=controller MANIFEST=FILE` or `cargo install --locked --path cli`"
-    )]
-    WithoutControllers,
     /// The manifest is incompatible with the state in the data directory.
     #[error("{}", format_rejection(.0))]
     Rejected(Vec<String>),

@@ -10,11 +10,8 @@ use client::routes::Routes;
 use console::{HeaderName, LocalCluster, Login, Networks, Options, Shutdown, TrustedHeader};
 use tokio::net::TcpListener;
 
-#[cfg(not(feature = "kubernetes"))]
-use crate::kubernetes::forward as forwarded;
 use crate::{expected, output, target};
 
-#[cfg(feature = "kubernetes")]
 mod forwarded;
 mod member;
 mod resource;

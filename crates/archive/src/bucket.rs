@@ -1,6 +1,5 @@
 //! The four operations that an archive needs from object storage. Names are relative to the archive's URL and use `/`.
 
-#[cfg(feature = "cloud")]
 pub mod cloud;
 pub mod directory;
 #[cfg(any(test, feature = "testing"))]

@@ -56,16 +56,10 @@ impl Location {
     pub fn bucket(&self) -> Result<Arc<dyn Bucket>> {
         match Url::parse(&self.url).map_err(Error::Unsupported)? {
             Url::Directory(path) => Ok(Arc::new(Directory::new(path))),
-            #[cfg(feature = "cloud")]
             Url::Cloud(url) => match crate::bucket::cloud::Cloud::open(url, self) {
                 Ok(cloud) => Ok(Arc::new(cloud)),
                 Err(why) => Err(Error::Unavailable(format!("access {}: {why}", self.url))),
             },
-            #[cfg(not(feature = "cloud"))]
-            Url::Cloud(_) => Err(Error::Unsupported(format!(
-                "{} needs object storage, which this build leaves out; start `make run` again with this URL in the manifest, or build with `--features cloud`",
-                self.url
-            ))),
         }
     }
 }

@@ -100,10 +100,7 @@ fn the_servers_know_every_setting_of_their_members() {
         let settings = all_settings(&placement);
         let unknown = match placement.role {
             Role::NameServer => namesrv::Config::from_properties(&settings).unwrap().unknown,
-            #[cfg(feature = "controller")]
             Role::Controller => controller::Config::from_properties(&settings).unwrap().unknown,
-            #[cfg(not(feature = "controller"))]
-            Role::Controller => continue,
             Role::Proxy => proxy::Config::from_properties(&settings).unwrap().unknown,
             Role::Gateway => gateway::Config::from_properties(&settings).unwrap().unknown,
             Role::Broker => broker::Config::from_properties(&settings).unwrap().unknown,
