@@ -84,8 +84,9 @@ pub fn blocking<T>(f: impl FnOnce() -> T) -> T {
 fn check(group_ms: Option<i64>) -> (i64, i64) {
     let mut locked = GUARD.lock();
     let (origin, guard) = locked.get_or_insert_with(|| (Instant::now(), Guard::new(wall_ms())));
-    let (was_skewed, monotonic, wall) =
-        (guard.jump.is_some(), origin.elapsed().as_millis() as i64, wall_ms());
+    let was_skewed = guard.jump.is_some();
+    let monotonic = origin.elapsed().as_millis() as i64;
+    let wall = wall_ms();
     if let Some(group_ms) = group_ms {
         guard.on_group_time(monotonic, wall, group_ms);
     }

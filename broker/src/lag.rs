@@ -59,7 +59,8 @@ pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
 
 /// Returns a group's progress in the first `queues` queues of a topic, in the order of their ids.
 pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: i32) -> Vec<Progress> {
-    let (committed, popped) = (catalog.offsets.of(group, topic), pop.positions(catalog, topic, group));
+    let committed = catalog.offsets.of(group, topic);
+    let popped = pop.positions(catalog, topic, group);
     let in_queue = |id: i32| {
         let committed = committed.get(&id).map_or(0, |offset| (*offset).max(0) as u64);
         let (consumed, in_flight, oldest) = match popped.get(&(id as u32)) {

@@ -124,7 +124,9 @@ pub struct Decoded {
 
 /// Encodes changes, in order, as one or more record bodies.
 pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
-    let (mut bodies, mut gathered, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut bodies = Vec::new();
+    let mut gathered = Vec::new();
+    let mut bytes = 0;
     for change in changes.into_iter().flat_map(split) {
         let text = serde_json::value::to_raw_value(&change)?;
         if !gathered.is_empty() && bytes + text.get().len() > MAX_BODY {

@@ -152,7 +152,8 @@ struct Sample {
 
 impl Sample {
     fn take(broker: &Broker, previous: &Sample) -> Sample {
-        let (generation, is_apache) = (broker.store.role_generation(), broker.live.load().apache_metrics);
+        let generation = broker.store.role_generation();
+        let is_apache = broker.live.load().apache_metrics;
         Sample {
             generation,
             lag: broker.role.is_master().then(|| ConsumerLag::measure(broker, previous.lag(broker))),
@@ -172,7 +173,8 @@ impl Sample {
 
 /// Registers the consumer lag and Apache's metrics, which share one measurement per scrape.
 fn register_sampled(metrics: &Metrics, broker: &Arc<Broker>) {
-    let (broker, sampler) = (broker.clone(), Mutex::new(Sampler::<Sample>::default()));
+    let broker = broker.clone();
+    let sampler = Mutex::new(Sampler::<Sample>::default());
     metrics.families(move |out| {
         let (mut sampler, measured) = (sampler.lock(), broker.clone());
         let sample = sampler.sample(SAMPLE_TIMEOUT, move |previous| Sample::take(&measured, previous));
@@ -460,7 +462,8 @@ fn register_pop(metrics: &Metrics, broker: &Arc<Broker>) {
 
 fn register_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>) {
     let gauge = |name: &'static str, help: &'static str, read: fn(&Broker, &ProgressSnapshot) -> f64| {
-        let (broker, progress) = (broker.clone(), link.progress().clone());
+        let broker = broker.clone();
+        let progress = link.progress().clone();
         metrics.gauge(name, help, move || read(&broker, &progress.state(Instant::now())));
     };
     gauge("gantry_broker_slave_connected", "1 while the master's log is being replicated.", |_, s| {

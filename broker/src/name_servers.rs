@@ -165,7 +165,8 @@ impl Supervisor {
 
     fn spawn_task(&mut self, name: String) {
         self.spawn_count += 1;
-        let (number, membership) = (self.spawn_count, watch::Sender::new(Membership::Listed));
+        let number = self.spawn_count;
+        let membership = watch::Sender::new(Membership::Listed);
         let external = !self.broker().live.load().name_servers.contains(&name);
         let name_server = NameServer {
             name: name.clone(),

@@ -50,7 +50,8 @@ pub async fn before_start(broker: &Broker, health: &Health) -> io::Result<()> {
 }
 
 async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
-    let (store, connections) = (&broker.store, Connections::new(broker.client_options()));
+    let store = &broker.store;
+    let connections = Connections::new(broker.client_options());
     let is_fixed_master = broker.failover.is_none() && broker.repairs.has_replicas;
     let wait = match broker.failover {
         Some(_) => ELECTED_START_WAIT,
@@ -90,7 +91,8 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
 
 /// Repairs the damage that reads and the scrub detect. Runs until dropped.
 pub async fn run(broker: Arc<Broker>) {
-    let (store, mut reported) = (&broker.store, 0);
+    let store = &broker.store;
+    let mut reported = 0;
     loop {
         let _ = timeout(RETRY_INTERVAL, store.damage_found()).await;
         let found = store.damaged();
@@ -164,7 +166,8 @@ async fn repair_tables(broker: &Broker, peers: &[Client]) {
         ends.extend(replica::log_bounds(peer).await.ok().map(|bounds| (bounds.end, peer)));
     }
     let Some((end, peer)) = ends.into_iter().max_by_key(|(end, _)| *end) else { return };
-    let (store, is_behind) = (&broker.store, end < broker.store.written());
+    let store = &broker.store;
+    let is_behind = end < broker.store.written();
     // Table changes are logged only while slaves replicate, so the log proves nothing about a replica that never did.
     if is_behind && (end <= store.begin() || blocking(|| apply::changes_tables_from(broker, end))) {
         return;

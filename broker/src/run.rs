@@ -225,13 +225,15 @@ impl Process {
     ) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
         daemon::config::log_unknown(&base.config.unknown);
-        let (health, metrics) = (Health::new(), Metrics::new());
+        let health = Health::new();
+        let metrics = Metrics::new();
         let tls = tls::start(&base.config.tls, &metrics)?;
         let token = base.config.admin_token_file.clone();
         let member = Member::new(base, persistence, health.clone());
         let mut tasks = JoinSet::new();
         if let Some(listener) = listeners.http {
-            let (health, metrics) = (health.clone(), metrics.clone());
+            let health = health.clone();
+            let metrics = metrics.clone();
             tasks.spawn(async move {
                 if let Err(e) = daemon::http::serve(listener, health, metrics).await {
                     error!("the http server failed, probes will fail: {e}");
@@ -240,7 +242,8 @@ impl Process {
         }
         // Without a token file, no admin request could be authorized.
         if let (Some(listener), Some(token)) = (listeners.admin, token) {
-            let (member, tls) = (member.clone(), tls.clone());
+            let member = member.clone();
+            let tls = tls.clone();
             tasks.spawn(async move {
                 if let Err(e) = daemon::admin::serve(listener, &tls, token, member).await {
                     error!("the admin server failed, the operator cannot manage this broker: {e}");
@@ -469,7 +472,8 @@ async fn serve(
 /// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has
 /// caught up.
 async fn watch_readiness(broker: Arc<Broker>, health: Health, mut registered: watch::Receiver<bool>) {
-    let (mut role, mut link) = (broker.role.changes(), broker.role.link().changes());
+    let mut role = broker.role.changes();
+    let mut link = broker.role.link().changes();
     let mut replica_state = broker.failover.as_ref().map(|failover| failover.replica_state());
     let mut previous = None;
     let mut settings = broker.live.changes();

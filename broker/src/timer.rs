@@ -149,7 +149,8 @@ impl Timers {
         due_ms: i64,
         share: Share,
     ) -> Result<usize, ResponseError> {
-        let (now_ms, before) = (now_ms() as u64, batch.bytes());
+        let now_ms = now_ms() as u64;
+        let before = batch.bytes();
         let Status { pending_bytes, max_pending_bytes, .. } = *self.status.lock();
         let held = self.shares.lock().held(share, now_ms);
         if let Some(max) = max_pending_bytes

@@ -166,7 +166,8 @@ impl Controller {
 
     /// Calls `check` after every change of the revision, until it returns `Some` or the time is up.
     pub async fn wait_for<T>(&self, max_wait: Duration, mut check: impl FnMut() -> Option<T>) -> Option<T> {
-        let (mut changes, deadline) = (self.revision.subscribe(), tokio::time::Instant::now() + max_wait);
+        let mut changes = self.revision.subscribe();
+        let deadline = tokio::time::Instant::now() + max_wait;
         loop {
             if let Some(found) = check() {
                 return Some(found);

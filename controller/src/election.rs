@@ -49,7 +49,8 @@ enum Cause {
 
 /// Decides whether a group needs a new master, and records when the master's fault was first detected.
 pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
-    let (epoch, now_ms) = (view.group.state.epoch, view.now.ms);
+    let epoch = view.group.state.epoch;
+    let now_ms = view.now.ms;
     if epoch == 0 {
         return first_election(liveness, view).map_or_else(Decision::Blocked, Decision::Elect);
     }
@@ -62,10 +63,9 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         return Decision::Keep;
     };
     let master = view.group.master().and_then(|master| liveness.alive(view, master));
-    let (may_hand_over, is_full) = (
-        cause == Cause::MasterUnfit && master.is_some_and(|heartbeat| heartbeat.unfit && !heartbeat.failing),
-        master.is_some_and(|heartbeat| heartbeat.full),
-    );
+    let may_hand_over =
+        cause == Cause::MasterUnfit && master.is_some_and(|heartbeat| heartbeat.unfit && !heartbeat.failing);
+    let is_full = master.is_some_and(|heartbeat| heartbeat.full);
     let Some(since_ms) = fault_detected_at(liveness, view) else {
         liveness.master_fault = Some((epoch, now_ms));
         if let (true, Ok(to)) = (may_hand_over, switchover_target(liveness, view, None)) {
@@ -196,7 +196,8 @@ pub fn switchover_target(
     view: View<'_>,
     to: Option<MemberId>,
 ) -> Result<MemberId, String> {
-    let (group, successors) = (view.group, successors(liveness, view));
+    let group = view.group;
+    let successors = successors(liveness, view);
     let Some(to) = to else {
         return successors.first().copied().ok_or_else(|| {
             format!("no other member of {} is alive and in sync; wait until one is", group.name)
@@ -239,7 +240,8 @@ pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Res
 /// # Errors
 /// A message that explains why the election is not possible, or not yet.
 pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Result<Elect, String> {
-    let (group, name) = (view.group, &view.group.name);
+    let group = view.group;
+    let name = &view.group.name;
     if electable(liveness, view, member).is_none() {
         return Err(format!(
             "member {member} of {name} is unavailable, stopping or unable to store; name another one"

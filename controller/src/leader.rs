@@ -131,7 +131,8 @@ impl Leader {
         if !self.proposing.insert(group.to_owned()) {
             return;
         }
-        let (controller, group) = (self.controller.clone(), group.to_owned());
+        let controller = self.controller.clone();
+        let group = group.to_owned();
         self.proposals.spawn(async move {
             let committed = match command {
                 Command::Elect(elect) => controller.elect(elect).await,

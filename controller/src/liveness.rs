@@ -206,7 +206,8 @@ impl Liveness {
     /// Returns the command that completes the last failover's report, once the new master is writable.
     pub fn decide_report(&self, view: View<'_>) -> Option<Command> {
         let open = view.group.last_failover.as_ref().filter(|failover| failover.writable_ms.is_none())?;
-        let (group, at_ms) = (view.group.name.clone(), view.now.wall_ms);
+        let group = view.group.name.clone();
+        let at_ms = view.now.wall_ms;
         self.is_writable(view).then_some(Command::Writable { group, epoch: open.epoch, at_ms })
     }
 }

@@ -90,7 +90,8 @@ impl Node {
         };
         let config = Arc::new(config.validate().map_err(io::Error::other)?);
         let machine = machine::Machine::open(disk.clone()).await?;
-        let (state, network) = (machine.subscribe(), Network::new(disk.clone(), settings.clone()));
+        let state = machine.subscribe();
+        let network = Network::new(disk.clone(), settings.clone());
         let raft =
             openraft::Raft::new(disk.node_id, config, network.clone(), log::Log(disk.clone()), machine);
         let raft = raft.await.map_err(io::Error::other)?;
@@ -241,7 +242,8 @@ impl Node {
         match call {
             Call::Introduce => {
                 let RaftStatus { is_leader, quorum_age, .. } = self.raft_status();
-                let (id, raft_group) = (self.disk.node_id, self.disk.group_id().cloned());
+                let id = self.disk.node_id;
+                let raft_group = self.disk.group_id().cloned();
                 encode(&Introduction { id, raft_group, is_leader: is_leader && quorum_age < PEER_TIMEOUT })
             }
             Call::Append(request) => encode(&self.raft.append_entries(request).await),

@@ -85,7 +85,8 @@ impl Connection {
                 "{MAX_PENDING} requests of this connection are pending; try again"
             )));
         }
-        let (controller, fields) = (self.router.controller.clone(), &frame.header.ext);
+        let controller = self.router.controller.clone();
+        let fields = &frame.header.ext;
         Ok(match frame.code() {
             RequestCode::BROKER_HEARTBEAT => {
                 let heartbeat = self.decode_broker_request(frame)?;
@@ -198,7 +199,8 @@ impl Session for Connection {
         if frame.header.is_response() {
             return;
         }
-        let (access, from) = (&self.router.controller.settings.access, self.peer.socket_ip);
+        let access = &self.router.controller.settings.access;
+        let from = self.peer.socket_ip;
         let authorized = access.authorize(&mut self.auth_cache, from, &frame);
         let context = RequestContext {
             audit: authorized.is_ok().then(|| access.audit(from, &frame)).flatten(),

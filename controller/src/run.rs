@@ -90,8 +90,10 @@ pub async fn run(
 ) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
-    let (path, token_file) = (config.store.clone(), config.token_file.clone());
-    let (health, metrics) = (Health::new(), Metrics::new());
+    let path = config.store.clone();
+    let token_file = config.token_file.clone();
+    let health = Health::new();
+    let metrics = Metrics::new();
     let tls = tls::start(&config.tls, &metrics)?;
     let access = Access::open(&config.access, access::Server::Controller).map_err(RunError::Access)?;
     access.register(&metrics);

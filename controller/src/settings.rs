@@ -114,7 +114,8 @@ impl Settings {
         }
         let all = [self.config.live.to_properties(), pairs].concat();
         let mut read = Reader::new(&all);
-        let (revision, live) = (read.number("configRevision", 0, 0..=u64::MAX), Live::read(&mut read));
+        let revision = read.number("configRevision", 0, 0..=u64::MAX);
+        let live = Live::read(&mut read);
         let unknown = read
             .finish()
             .map_err(|errors| errors.0.iter().map(format_problem).collect::<Vec<_>>().join("; "))?;
@@ -161,7 +162,8 @@ impl Settings {
 
     async fn reload_live_file(self: &Arc<Self>) -> Result<(), String> {
         let Some(file) = &self.file else { return Ok(()) };
-        let (settings, path) = (self.clone(), file.clone());
+        let settings = self.clone();
+        let path = file.clone();
         let applied =
             tokio::task::spawn_blocking(move || settings.apply(&read(&path).map_err(|e| e.to_string())?));
         let applied = applied.await.unwrap_or_else(|e| Err(e.to_string()));

@@ -26,7 +26,8 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector,
         let frame = encode(&change, &signer);
         let mut sending = JoinSet::new();
         for addr in change.notify {
-            let (frame, tls) = (frame.clone(), tls.clone());
+            let frame = frame.clone();
+            let tls = tls.clone();
             sending.spawn(async move {
                 if let Err(error) =
                     timeout(TIMEOUT, send(&tls, &addr, &frame)).await.unwrap_or_else(|late| Err(late.into()))

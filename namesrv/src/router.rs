@@ -72,7 +72,8 @@ impl Router {
         }
         let from = peer.source(&self.server.settings().proxy_protocol_from);
         access.authorize(&mut AuthCache::default(), from, request)?;
-        let (audit, response) = (access.audit(from, request), self.dispatch(peer, request, now));
+        let audit = access.audit(from, request);
+        let response = self.dispatch(peer, request, now);
         if let Some(audit) = audit {
             audit.finish(response.as_ref().map_or_else(ResponseError::code, |reply| reply.code).name());
         }
@@ -89,8 +90,10 @@ impl Router {
     }
 
     fn dispatch(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, ResponseError> {
-        let (server, listener) = (&*self.server, self.listener.as_deref());
-        let (text, version) = (request.body, request.header.version);
+        let server = &*self.server;
+        let listener = self.listener.as_deref();
+        let text = request.body;
+        let version = request.header.version;
         Ok(match request.code() {
             RequestCode::GET_ROUTEINFO_BY_TOPIC => {
                 self.require_brokers(peer, now)?;

@@ -85,12 +85,14 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     daemon::open_files::raise_limit();
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;
-    let (health, metrics) = (Health::new(), Metrics::new());
+    let health = Health::new();
+    let metrics = Metrics::new();
     let tls = tls::start(&config.tls, &metrics)?;
     let access = Access::open(&config.access, access::Server::NameServer).map_err(RunError::Access)?;
     access.register(&metrics);
     let (server, changes) = NameServer::new(config, kv, tls, access, tokio::time::Instant::now().into_std());
-    let (server, stats) = (Arc::new(server), Arc::<Stats>::default());
+    let server = Arc::new(server);
+    let stats = Arc::<Stats>::default();
     let requests = metrics::register(&metrics, &server, &stats);
 
     // The tasks are aborted when this function returns and drops the set.
@@ -159,7 +161,8 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 async fn warm_up(server: &NameServer, health: &Health) {
     loop {
         let now = tokio::time::Instant::now().into_std();
-        let (progress, max_wait) = (server.warm_up_progress(), server.settings().warm_up);
+        let progress = server.warm_up_progress();
+        let max_wait = server.settings().warm_up;
         match warm_up::decide(server.started, max_wait, &progress, now) {
             WarmUp::Over => {
                 health.set_ready();

@@ -103,7 +103,8 @@ impl DocumentReconciler {
         if !self.watches(&key.namespace) {
             return Ok(ReconcileResult::Done);
         }
-        let (cached, objects) = (self.caches.list(key), self.objects());
+        let cached = self.caches.list(key);
+        let objects = self.objects();
         let Some((addresses, snapshot)) = self.snapshot(key)? else {
             let outcomes =
                 cached.iter().map(|entry| Outcome::without_cluster(&entry.value.document, &key.to_string()));
@@ -246,7 +247,8 @@ impl DocumentReconciler {
     }
 
     async fn add_secrets(&self, input: &mut PlanInput) -> Result<(), Failure> {
-        let (objects, mut wanted) = (self.objects(), BTreeSet::new());
+        let objects = self.objects();
+        let mut wanted = BTreeSet::new();
         for document in &input.documents {
             if document.namespace == input.cluster.namespace
                 || input.cluster.allowed.contains(&document.namespace)
@@ -285,7 +287,8 @@ impl DocumentReconciler {
         mut outcome: Outcome,
         input: &PlanInput,
     ) -> Result<(), Failure> {
-        let (objects, document) = (self.objects(), &cached.value.document);
+        let objects = self.objects();
+        let document = &cached.value.document;
         let mut written = Ok(());
         if let Some(change) = outcome.secret.take() {
             let found = input.secrets.get(&(document.namespace.clone(), document.credentials_secret()));

@@ -218,7 +218,8 @@ pub async fn run(
                 times.retry
             }
         };
-        let (now, until) = (Instant::now(), election.leader_until());
+        let now = Instant::now();
+        let until = election.leader_until();
         if until.is_some_and(|until| now >= until) {
             return Err(election.lost(&leadership, "it could not be renewed in time"));
         }

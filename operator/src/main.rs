@@ -55,7 +55,9 @@ fn main() -> anyhow::Result<()> {
 
 async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("install signal handlers")?;
-    let (health, metrics, counters) = (Health::new(), Metrics::new(), Counters::default());
+    let health = Health::new();
+    let metrics = Metrics::new();
+    let counters = Counters::default();
     for address in [arguments.metrics_address, arguments.health_address] {
         let listener =
             daemon::addresses::listen(address).await.with_context(|| format!("listen on {address}"))?;

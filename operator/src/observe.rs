@@ -165,7 +165,8 @@ impl Observer {
     /// # Errors
     /// A request failed.
     pub async fn add_referenced_secrets(&self, view: &mut ClusterView) -> Result<(), Failure> {
-        let (names, accepted) = (view.addresses.names(), view.accepted().unwrap_or_default());
+        let names = view.addresses.names();
+        let accepted = view.accepted().unwrap_or_default();
         view.sources =
             [&view.json["spec"], &accepted].into_iter().flat_map(|spec| sources(&names, spec)).collect();
         // Validate the name, because it becomes part of a URL path.

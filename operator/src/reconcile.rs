@@ -370,12 +370,14 @@ impl Reconciler {
             }
         }
         for (reason, (step, notes)) in notes {
-            let (note, action) = (notes.join("; "), metrics::name(&step.action));
+            let note = notes.join("; ");
+            let action = metrics::name(&step.action);
             let message = EventMessage { warning: reason == FAILOVER_EVENT, reason, note: &note, action };
             self.events.publish(&view.addresses.cluster, &message).await;
         }
         for waiting in waiting {
-            let (warning, note) = (waiting.blocked, &waiting.message);
+            let warning = waiting.blocked;
+            let note = &waiting.message;
             let message = EventMessage { warning, reason: waiting.reason, note, action: "Wait" };
             self.events.publish(&view.addresses.cluster, &message).await;
         }

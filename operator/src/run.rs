@@ -64,7 +64,8 @@ pub async fn run(
     let has = |kinds| has_kinds(&client, kinds, first, &health, &shutdown);
     let Some(monitoring) = has(&api::MONITORS).await else { return Ok(()) };
     let Some(certificates) = has(&[Kind::Certificate]).await else { return Ok(()) };
-    let (caches, queue) = (Arc::new(Caches::default()), Arc::new(Queue::default()));
+    let caches = Arc::new(Caches::default());
+    let queue = Arc::new(Queue::default());
     let scope = watch::Scope {
         namespaces: arguments.watch_namespaces.clone(),
         nodes: arguments.observe_nodes,
@@ -75,7 +76,8 @@ pub async fn run(
     health.set_not_ready("the caches are not synced yet; is the RocketMQCluster CRD installed?");
     let synced = watch::start(&client, &caches, &queue, &scope, &shutdown);
     let (sender, leadership) = leader::channel();
-    let (depth, leading) = (queue.clone(), leadership.clone());
+    let depth = queue.clone();
+    let leading = leadership.clone();
     metrics
         .gauge("gantry_operator_queue_depth", "Clusters due for a reconcile.", move || depth.depth() as f64);
     metrics.gauge("gantry_operator_leader", "1 while this operator pod is the leader.", move || {

@@ -94,7 +94,9 @@ impl RunArguments {
     /// # Errors
     /// A message with the conflicting flags and their values.
     pub fn validate(&self) -> Result<(), String> {
-        let (lease, renew, retry) = (self.lease_duration, self.renew_deadline, self.retry_period);
+        let lease = self.lease_duration;
+        let renew = self.renew_deadline;
+        let retry = self.retry_period;
         if retry.is_zero() || renew < 2 * retry || lease <= renew {
             return Err(format!(
                 "--lease-duration {lease:?}, --renew-deadline {renew:?}, --retry-period {retry:?}: the lease duration \

@@ -264,9 +264,10 @@ impl<T: Cacheable> Watch<T> {
             Event::Apply(object) => self.put(object),
             Event::Delete(object) => {
                 let metadata = object.metadata;
-                let (name, uid) = (metadata.name.unwrap_or_default(), metadata.uid.unwrap_or_default());
-                let (namespace, version) =
-                    (metadata.namespace.unwrap_or_default(), metadata.resource_version);
+                let name = metadata.name.unwrap_or_default();
+                let uid = metadata.uid.unwrap_or_default();
+                let namespace = metadata.namespace.unwrap_or_default();
+                let version = metadata.resource_version;
                 if let Some(key) = self.cache.remove(&namespace, &name, &uid, version.as_deref()) {
                     self.enqueue_affected(&key);
                 }

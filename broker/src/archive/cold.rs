@@ -76,7 +76,8 @@ pub fn records(
 /// Starts downloading what follows these records, if they are the first of their block.
 pub fn read_ahead(catalog: &Catalog, queue: &Queue, records: &Records) {
     let Some(scope) = scope(catalog, &queue.topic).filter(|_| records.begins_block) else { return };
-    let (id, offset) = (queue.id, records.offsets.end);
+    let id = queue.id;
+    let offset = records.offsets.end;
     if offset < queue.bounds().0 {
         let _ = ask(catalog, Search::Background, ("ahead", &scope, id, offset), |reader| {
             let scope = scope.clone();
@@ -93,7 +94,8 @@ pub fn select(
     (max_messages, max_bytes): (usize, usize),
     out: &mut Vec<u8>,
 ) -> (usize, u64) {
-    let (mut count, mut next) = (0, records.offsets.start);
+    let mut count = 0;
+    let mut next = records.offsets.start;
     for (record, bytes) in decode_all(&records.bytes) {
         if next == records.offsets.end || count == max_messages {
             break;
@@ -117,7 +119,8 @@ pub fn decode_all(bytes: &[u8]) -> impl Iterator<Item = (Record<'_>, &[u8])> {
 
 /// Returns the first offset of a queue that consumers can read.
 pub fn first_offset(catalog: &Catalog, queue: &Queue) -> Result<u64, Miss> {
-    let (id, min) = (queue.id, queue.bounds().0);
+    let id = queue.id;
+    let min = queue.bounds().0;
     let Some(scope) = (min > 0).then(|| scope(catalog, &queue.topic)).flatten() else { return Ok(min) };
     let first = ask(catalog, Search::Request, ("first", &scope, id), |reader| {
         let scope = scope.clone();
@@ -140,7 +143,8 @@ pub fn offset_at_or_after(catalog: &Catalog, queue: &Queue, time_ms: i64) -> Res
     let Some(scope) = may_be_earlier.then(|| scope(catalog, &queue.topic)).flatten() else {
         return Ok(local);
     };
-    let (id, before) = (queue.id, catalog.store.begin());
+    let id = queue.id;
+    let before = catalog.store.begin();
     let archived = ask(catalog, Search::Request, ("time", &scope, id, time_ms), |reader| {
         let scope = scope.clone();
         async move { reader.offset_at(&scope, id, time_ms, before).await }
@@ -194,7 +198,10 @@ pub fn find_by_key(
     }
     let before = catalog.store.begin();
     ask(catalog, Search::Long, (&scope, key, &times, limits, before), |reader| {
-        let (scope, mins, key, times) = (scope.clone(), mins.clone(), key.to_owned(), times.clone());
+        let scope = scope.clone();
+        let mins = mins.clone();
+        let key = key.to_owned();
+        let times = times.clone();
         async move { reader.find_by_key((&scope, &mins, before), &key, times, limits).await }
     })
 }

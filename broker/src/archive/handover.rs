@@ -38,7 +38,8 @@ pub(super) fn begin(broker: &Broker, to: &str) -> io::Result<()> {
 /// Returns the site that an earlier master began to hand over to under the current claim. A broker that becomes the
 /// master must then accept no writes. Blocks on disk I/O.
 pub fn pending(broker: &Broker) -> io::Result<Option<String>> {
-    let (token, settings) = (broker.archive.record().token(), broker.live.load().archive.clone());
+    let token = broker.archive.record().token();
+    let settings = broker.live.load().archive.clone();
     let may_be_pending = settings.location.is_set() && (token.is_some() || settings.primary != settings.site);
     let Some(queue) = broker.store.queue(METADATA_TOPIC, 0).filter(|_| may_be_pending) else {
         return Ok(None);

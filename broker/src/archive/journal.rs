@@ -44,7 +44,8 @@ enum Presence {
 
 /// Reads the journal of a broker group at a location to its end. Also reads the keys again.
 pub(super) async fn read(broker: &Broker, location: &Location, name: &str) -> Result<Journal> {
-    let (cache, key_ids) = (&broker.archive.journal, location.codec()?.key_ids());
+    let cache = &broker.archive.journal;
+    let key_ids = location.codec()?.key_ids();
     let known = cache.opened.lock().clone().filter(|(opened, journal)| {
         opened == location && journal.group().name() == name && journal.group().codec().key_ids() == key_ids
     });

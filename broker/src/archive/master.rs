@@ -197,7 +197,8 @@ async fn until_changed(broker: &Broker, used: &ArchiveSettings) {
     let used_keys = key_ids();
     loop {
         sleep(CHECK_INTERVAL).await;
-        let (now, settings) = (Instant::now(), broker.live.load().archive.clone());
+        let now = Instant::now();
+        let settings = broker.live.load().archive.clone();
         if settings.location != used.location
             || settings.max_lag() != used.max_lag()
             || key_ids() != used_keys
@@ -252,7 +253,8 @@ impl Master for Writing<'_> {
     }
 
     async fn durable_end(&self, wanted: u64) -> u64 {
-        let (store, began) = (&self.broker.store, Instant::now());
+        let store = &self.broker.store;
+        let began = Instant::now();
         store.request_flush(wanted);
         loop {
             let end = store.confirmed().min(store.flushed_offset());

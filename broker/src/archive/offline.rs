@@ -40,7 +40,8 @@ pub async fn restore(
 ) -> Result<Restored> {
     let mut settings = settings(group, &state, dir)?;
     let broker = blocking(|| open(&settings)).map_err(|e| Error::Local(e.to_string()))?;
-    let (store, mut follower) = (&broker.store, Follower::default());
+    let store = &broker.store;
+    let mut follower = Follower::default();
     let reserved_hours = i64::from(broker.live.load().file_reserved_hours);
     follower.history_ms = reserved_hours * HOUR_MS;
     let followed = async {
@@ -69,7 +70,8 @@ pub async fn restore(
         first.and_then(|bytes| message::store_timestamp(&bytes)).map_or(0, |first_ms| now_ms() - first_ms);
     let hours = (reserved_hours + age_ms.max(0) / HOUR_MS).min(MAX_RESERVED_HOURS);
     settings.push(("fileReservedTime", hours.to_string()));
-    let (time_ms, bytes) = (time_ms.unwrap_or(state.timeline.until_ms), store.written() - store.begin());
+    let time_ms = time_ms.unwrap_or(state.timeline.until_ms);
+    let bytes = store.written() - store.begin();
     blocking(|| store.close());
     result.map(|()| Restored { time_ms, bytes, settings })
 }

@@ -18,7 +18,8 @@ use crate::tables::catalog::Catalog;
 
 /// Returns the current retention of all topics.
 pub fn retention(broker: &Broker) -> Retention {
-    let (default_hours, topics) = (default_hours(broker), broker.topics.snapshot().topics);
+    let default_hours = default_hours(broker);
+    let topics = broker.topics.snapshot().topics;
     let own = topics.iter().map(|topic| (&topic.topic_name, hours(broker, topic)));
     let own = own.filter(|(_, hours)| *hours != default_hours).map(|(name, hours)| (name.clone(), hours));
     Retention { default_hours, hours: own.collect() }
@@ -65,7 +66,8 @@ pub fn needed(broker: &Broker) -> u64 {
 
 fn first_needed(broker: &Broker) -> io::Result<u64> {
     let View::Known { state, .. } = broker.archive.view() else { return Ok(0) };
-    let (store, packed_end) = (&broker.store, state.timeline.packed_end());
+    let store = &broker.store;
+    let packed_end = state.timeline.packed_end();
     if packed_end <= store.begin() || broker.topics.has_lite() {
         return Ok(0);
     }

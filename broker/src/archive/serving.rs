@@ -46,7 +46,8 @@ pub(super) async fn until_configured(broker: &Broker) {
 
 /// Reads the journal, and decides what a serving broker does next.
 pub(super) async fn observe(broker: &Broker) -> Result<(Journal, Serving)> {
-    let (archive, location) = (&broker.archive, broker.live.load().archive.location.clone());
+    let archive = &broker.archive;
+    let location = broker.live.load().archive.location.clone();
     let journal = journal::read(broker, &location, &broker.config.name).await?;
     let decision = claim::decide_serving(journal.state(), &archive.record(), &identity(broker));
     let decision = decision.inspect_err(|_| archive.publish(View::Unknown))?;

@@ -34,14 +34,16 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Returns whether the broker must call [`follow`] before it serves.
 pub async fn is_needed(broker: &Arc<Broker>) -> bool {
-    let (saved, has_archive) = (broker.archive.record.get(), broker.live.load().archive.location.is_set());
+    let saved = broker.archive.record.get();
+    let has_archive = broker.live.load().archive.location.is_set();
     if saved.record.following || wants_copy(broker, &saved) {
         return true;
     }
     if !has_archive || is_new(broker, &saved) {
         return has_archive;
     }
-    let (observer, mut task) = (broker.clone(), JoinSet::new());
+    let observer = broker.clone();
+    let mut task = JoinSet::new();
     let observe = async move { timeout(START_WAIT, serving::observe(&observer)).await };
     task.spawn_on(observe, broker.archive.runtime());
     matches!(task.join_next().await, Some(Ok(Ok(Ok((_, Serving::Demoted))))))
@@ -136,7 +138,8 @@ impl Standby {
     async fn run(mut self) {
         loop {
             let next = self.step().await;
-            let (broker, is_ready) = (self.broker.clone(), self.health.ready().is_ok());
+            let broker = self.broker.clone();
+            let is_ready = self.health.ready().is_ok();
             match &next {
                 Ok(Next::Serve) => return,
                 Ok(_) => broker.archive.activity.lock().on_success(),
@@ -158,7 +161,8 @@ impl Standby {
 
     async fn step(&mut self) -> Result<Next> {
         let broker = self.broker.clone();
-        let (saved, settings) = (broker.archive.record.get(), broker.live.load().archive.clone());
+        let saved = broker.archive.record.get();
+        let settings = broker.live.load().archive.clone();
         if wants_copy(&broker, &saved) && (saved.copy == CopyProgress::Running || self.is_group_new().await?)
         {
             return self.copy().await;
@@ -256,7 +260,8 @@ impl Standby {
         let record = broker.archive.record();
         if !broker.store.is_empty_log() && self.stranded_from.is_none() {
             let common = compare::common_end(group, &state.timeline, broker).await?;
-            let (log, epochs) = (broker.bounds(), broker.store.epochs().epochs);
+            let log = broker.bounds();
+            let epochs = broker.store.epochs().epochs;
             let epoch = epochs.iter().rfind(|epoch| epoch.begin < log.end).map_or(0, |last| last.epoch);
             self.stranded_from = claim::stranded_from(state, &record, (log, epoch), common);
         }

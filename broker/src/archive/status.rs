@@ -107,7 +107,8 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
     if is_serving && matches!(view, View::Off) {
         return None;
     }
-    let (store, record) = (&broker.store, broker.archive.record());
+    let store = &broker.store;
+    let record = broker.archive.record();
     let is_master = is_serving && matches!(broker.role.current(), Role::Master(_));
     let lag = activity.caught_up.filter(|_| is_master).map(|at| at.elapsed());
     let standby_lag_ms = activity.followed_until_ms.map(|until_ms| (now_ms() - until_ms).max(0) as u64);
@@ -122,7 +123,8 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
         ..ArchiveStatus::default()
     };
     if let View::Known { state, .. } = &view {
-        let (timeline, restorable) = (&state.timeline, target::restorable(state));
+        let timeline = &state.timeline;
+        let restorable = target::restorable(state);
         status.claim = state.ownership().map(Ownership::token);
         status.primary_site =
             state.ownership().map(|it| it.claim.site.clone()).filter(|site| !site.is_empty());
@@ -149,8 +151,8 @@ fn explain(
     lag: Option<Duration>,
     is_unfilled: bool,
 ) -> Option<(ArchiveReason, String)> {
-    let (grace, is_serving) =
-        (broker.live.load().archive.interval * FAILING_INTERVALS, activity.role == ArchiveRole::Primary);
+    let grace = broker.live.load().archive.interval * FAILING_INTERVALS;
+    let is_serving = activity.role == ArchiveRole::Primary;
     let is_lasting = |(e, since): &(Error, Instant)| match e {
         Error::Unavailable(_) | Error::Superseded | Error::Local(_) if is_serving => since.elapsed() >= grace,
         // A pack may just have replaced the object that was being read.

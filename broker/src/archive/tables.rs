@@ -23,7 +23,8 @@ const RESET_MS: i64 = 15 * 60_000;
 
 /// Copies the tables. Secrets are included only if the archive is encrypted. May block on disk I/O.
 pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables) {
-    let (store, needed) = (&broker.store, retention::needed(broker));
+    let store = &broker.store;
+    let needed = retention::needed(broker);
     broker.metadata.without_changes(|| {
         let mut offsets = broker.offsets.all().0;
         offsets.remove(&offsets::key(METADATA_TOPIC, METADATA_GROUP));
@@ -45,7 +46,8 @@ pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables
             retention: retention::retention(broker),
         };
         // Read last, so that no consumer offset or queue offset refers to a later record.
-        let (position, begin) = (store.written(), store.begin());
+        let position = store.written();
+        let begin = store.begin();
         (Snapshot { time_ms: now_ms(), position, begin, needed, ..Snapshot::default() }, tables)
     })
 }

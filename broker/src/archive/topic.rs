@@ -164,7 +164,8 @@ fn check(broker: &Broker, order: &Order, step: &str) -> Result<(), ResponseError
 
 /// Runs the jobs on the archive's threads. They end when this future is dropped.
 pub async fn run(broker: Arc<Broker>) {
-    let (restores, mut tasks) = (&broker.archive.restores, JoinSet::new());
+    let restores = &broker.archive.restores;
+    let mut tasks = JoinSet::new();
     loop {
         restores.wake.notified().await;
         while tasks.try_join_next().is_some() {}
@@ -238,7 +239,9 @@ impl Job {
 
     /// Blocks until the log up to `end` is flushed, and on as many replicas as a send needs.
     fn await_durable(&self, broker: &Broker, end: u64) -> Result<(), Failure> {
-        let (store, master, began) = (&broker.store, broker.role.master(), Instant::now());
+        let store = &broker.store;
+        let master = broker.role.master();
+        let began = Instant::now();
         store.request_flush(end);
         loop {
             let replicated = match broker.live.load().required_acks() {

@@ -39,7 +39,8 @@ pub fn serve(
     frame: &FrameView<'_>,
     handle: impl FnOnce() -> Result<HandlerResult, ResponseError>,
 ) -> Result<HandlerResult, ResponseError> {
-    let (code, from) = (RequestCode(frame.header.code), source(broker, peer));
+    let code = RequestCode(frame.header.code);
+    let from = source(broker, peer);
     let is_slave_request = matches!(
         code,
         RequestCode::EXCHANGE_BROKER_HA_INFO
@@ -83,7 +84,8 @@ pub fn user(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Option<Strin
 /// Fails if several users claim the client id. Clients choose their own ids, so the owner cannot be determined, and
 /// preferring the first claim would let an attacker take the id while the owner reconnects.
 pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, ResponseError> {
-    let (authorizer, mut claims) = (&broker.access.authorizer, broker.requesters.claims(client));
+    let authorizer = &broker.access.authorizer;
+    let mut claims = broker.requesters.claims(client);
     if authorizer.mode() == Mode::Enforce {
         claims
             .retain(|claim| claim.user.as_ref().is_some_and(|user| authorizer.enabled_account(user).is_ok()));

@@ -68,7 +68,8 @@ impl Relay {
         client: String,
         send: impl FnOnce(i32) -> Option<u64>,
     ) -> Result<RelayedRequest, ResponseError> {
-        let (place, memory) = (self.requests.reserve(1)?, self.memory.reserve(client.len())?);
+        let place = self.requests.reserve(1)?;
+        let memory = self.memory.reserve(client.len())?;
         let mut inner = self.inner.lock();
         inner.last_opaque = inner.last_opaque.checked_add(1).unwrap_or(1);
         let opaque = inner.last_opaque;

@@ -150,7 +150,8 @@ impl Forwarder {
 
     /// Returns whether more requests fit within `maxUnansweredSends` and `maxUnansweredBytes`.
     pub fn has_room(&self) -> bool {
-        let (config, (requests, bytes)) = (&self.broker.config, self.upstream.load());
+        let config = &self.broker.config;
+        let (requests, bytes) = self.upstream.load();
         self.queued.len() + requests < config.max_pending_sends
             && ((self.queued_bytes + bytes) as u64) < config.limits.unanswered
     }

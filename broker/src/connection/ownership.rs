@@ -95,7 +95,9 @@ impl Request<'_> {
     }
 
     fn authorize_record(&self, offset: i64, actions: Actions) -> Result<(), ResponseError> {
-        let (store, ext, code) = (&self.broker.store, &self.frame.header.ext, self.code());
+        let store = &self.broker.store;
+        let ext = &self.frame.header.ext;
+        let code = self.code();
         let Some(caller) = self.restricted_caller()? else { return Ok(()) };
         let require = |need| self.require_of(&caller, need);
         // Only half messages whose producer group is their topic are found by id.
@@ -177,7 +179,8 @@ impl Request<'_> {
 /// Returns the physical offset that a request addresses and the actions it needs. Must decode exactly as the handler
 /// does, which rejects malformed requests.
 fn addressed_offset(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
-    let (ext, read) = (&frame.header.ext, Actions::SUB | Actions::GET);
+    let ext = &frame.header.ext;
+    let read = Actions::SUB | Actions::GET;
     Some(match RequestCode(frame.header.code) {
         RequestCode::VIEW_MESSAGE_BY_ID => (ViewMessage::decode(ext).ok()?.offset, read),
         RequestCode::CONSUME_MESSAGE_DIRECTLY => {

@@ -258,7 +258,8 @@ impl PendingResponses {
 
     /// Redirects a pull that continues from an offset of a deleted topic to the start of the recreated queue.
     fn reset_if_recreated(&mut self, pull: &mut Pull) {
-        let (broker, queue) = (&self.broker, &pull.queue);
+        let broker = &self.broker;
+        let queue = &pull.queue;
         let was_deleted = || broker.role.is_master() && broker.store.was_deleted(&queue.topic);
         if self.recreated.is_stale_pull(queue, &pull.group.group_name, was_deleted) && pull.offset > 0 {
             pull.offset = pull_message::INVALID_OFFSET;
@@ -371,8 +372,9 @@ impl PendingResponses {
         let waker = WakeHandle::new(self.peer.id, token, self.peer.mailbox.clone());
         let registered = match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
-                let (budgets, [place, memory], tags) =
-                    (&self.broker.budgets, &mut waiter.reservations, &pull.selector.tags);
+                let budgets = &self.broker.budgets;
+                let [place, memory] = &mut waiter.reservations;
+                let tags = &pull.selector.tags;
                 let has_room = budgets.pulls.resize(place, 1).is_ok()
                     && budgets.memory.resize(memory, tags.bytes().saturating_sub(SUSPENDED_BYTES)).is_ok();
                 if has_room {
@@ -448,7 +450,8 @@ impl PendingResponses {
         may_wait: bool,
         out: &mut Vec<u8>,
     ) -> bool {
-        let (before, now) = (out.len(), Instant::now());
+        let before = out.len();
+        let now = Instant::now();
         let redirect = !self.broker.role.is_master()
             && self.redirects.allow(pull.queue.uid, &pull.group.group_name, pull.offset, now);
         let allowed = Allowed { wait: may_wait, redirect };
@@ -525,7 +528,8 @@ impl PendingResponses {
         let Self { broker, deferred, flushed, replicated, settings, deadlines, .. } = self;
         // Mark the settings as seen before reading them, so that a later change wakes this future.
         settings.mark_unchanged();
-        let (flush, slaves) = (deferred.waits_for_flush(), deferred.waits_for_slaves());
+        let flush = deferred.waits_for_flush();
+        let slaves = deferred.waits_for_slaves();
         let recount = slaves && deferred.waits_for_other_replica_count(broker.live.load().required_acks());
         let mut reports = pin!(recount.then(|| broker.role.master().progressed()));
         // Subscribe before reading the watermarks, or a slave's report in between would be missed.
@@ -601,7 +605,8 @@ impl<'a> SendResponder<'a> {
 
     /// Encodes the response to one send, unless it is one-way.
     pub fn respond(&mut self, reply: &SendReply<'_>, out: &mut Vec<u8>) {
-        let (before, caller) = (out.len(), &reply.send.caller);
+        let before = out.len();
+        let caller = &reply.send.caller;
         if !caller.oneway {
             frame::encode(out, &caller.head(ResponseCode(self.sample.result), None), reply, b"");
         }

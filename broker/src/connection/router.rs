@@ -46,7 +46,8 @@ pub fn dispatch(
     if caller.code.is_mqtt_request() {
         return crate::mqtt::dispatch(broker, caller.code, frame.body);
     }
-    let (request, raw_body) = (Request { broker, peer, frame }, frame.body);
+    let request = Request { broker, peer, frame };
+    let raw_body = frame.body;
     // Administrators may create whole tables with one request. The authorizer checks the lists of other users.
     if !matches!(
         caller.code,
@@ -124,7 +125,8 @@ pub fn dispatch(
             HandlerResult::success()
         }
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
-            let (context, message) = (broker.pop_context(), decode(frame)?);
+            let context = broker.pop_context();
+            let message = decode(frame)?;
             let extensions = ack::Extensions {
                 failures: frame.header.ext.get("failures").and_then(|count| count.parse().ok()),
                 holder: frame.header.ext.get("holder").and_then(|name| name.parse().ok()),

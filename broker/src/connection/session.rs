@@ -141,7 +141,8 @@ impl BrokerSession {
     fn dispatch(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
         // Append first, so that a request sees the messages sent before it.
         self.commit(out);
-        let (caller, received_at) = (Caller::of(frame), Instant::now());
+        let caller = Caller::of(frame);
+        let received_at = Instant::now();
         let handle = || match caller.code {
             RequestCode::HEART_BEAT if self.is_peer_forwarding() => {
                 clients::forwarded_heartbeat(&self.broker, &self.peer, frame)
@@ -242,7 +243,8 @@ impl BrokerSession {
         self.stored
             .extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOT_STORED)));
         let mut responder = SendResponder::new(&self.broker, ResponseCode::SUCCESS, received_at);
-        let (mut sends, address) = (std::mem::take(&mut self.sends), self.address);
+        let mut sends = std::mem::take(&mut self.sends);
+        let address = self.address;
         sends.retain(|send| {
             if !is_whole && send.records.clone().any(|number| self.batch.stored(number).is_none()) {
                 let error = append_error(failure.as_ref());
@@ -259,7 +261,8 @@ impl BrokerSession {
         });
         self.sends = sends;
         if let Some(ack_condition) = ack_condition.filter(|_| !self.sends.is_empty()) {
-            let (sends, stored) = (std::mem::take(&mut self.sends), std::mem::take(&mut self.stored));
+            let sends = std::mem::take(&mut self.sends);
+            let stored = std::mem::take(&mut self.stored);
             let needs_replication = ack_condition.replication.is_some();
             let batch = SentBatch { received_at, address, sends, stored, needs_replication };
             (self.sends, self.stored) = self.pending.defer_sends(ack_condition, batch);

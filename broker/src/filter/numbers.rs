@@ -64,7 +64,8 @@ fn hexadecimal(number: &str) -> Option<f64> {
     if whole.is_empty() && fraction.is_empty() {
         return None;
     }
-    let (mut bits, mut dropped) = (0u64, 0);
+    let mut bits = 0u64;
+    let mut dropped = 0;
     for c in whole.chars().chain(fraction.chars()) {
         let digit = c.to_digit(16)? as u64;
         if bits >> 60 == 0 {
@@ -93,8 +94,10 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
     let mantissa = match highest - 52 - exponent {
         left @ ..=0 => bits << -left,
         right @ 1..=64 => {
-            let (bits, half) = (bits as u128, 1u128 << (right - 1));
-            let (floor, rest) = (bits >> right, bits & (2 * half - 1));
+            let bits = bits as u128;
+            let half = 1u128 << (right - 1);
+            let floor = bits >> right;
+            let rest = bits & (2 * half - 1);
             floor as u64 + u64::from(rest > half || rest == half && floor & 1 == 1)
         }
         _ => 0,

@@ -397,7 +397,8 @@ fn expected_token_hint(rest: &str) -> &'static str {
 /// Returns the length of a string literal including its quotes. A doubled quote is an escape, unless no closing quote
 /// follows it.
 fn quoted(rest: &str) -> Option<usize> {
-    let (mut closed, mut at) = (None, 1);
+    let mut closed = None;
+    let mut at = 1;
     while let Some(quote) = rest[at..].find('\'') {
         at += quote + 1;
         closed = Some(at);

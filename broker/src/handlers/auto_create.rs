@@ -42,7 +42,8 @@ pub(super) fn store_unbatched(
     frame: &FrameView<'_>,
     last: &mut LastTopic,
 ) -> Result<HandlerResult, ResponseError> {
-    let (received_at, mut batch) = (Instant::now(), Batch::default());
+    let received_at = Instant::now();
+    let mut batch = Batch::default();
     // Capture the role generation before any check, so that the append fails if the role changes in between.
     batch.set_role_generation(broker.store.role_generation());
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;

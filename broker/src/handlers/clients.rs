@@ -111,7 +111,8 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Respon
 
 /// Removes a client from a producer group, a consumer group or both.
 pub fn unregister(broker: &Broker, peer: &Peer, r: &UnregisterClient<'_>) {
-    let (producers, consumers) = (r.producer_group.as_deref(), r.consumer_group.as_deref());
+    let producers = r.producer_group.as_deref();
+    let consumers = r.consumer_group.as_deref();
     broker.clients.unregister(peer, producers, consumers, |g| broker.notifies_consumers(g));
 }
 

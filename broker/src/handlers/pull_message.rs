@@ -168,7 +168,8 @@ fn find_selector(
         let expression = request.subscription.as_deref().unwrap_or("");
         return selector::read(&broker.expressions, request.expression_type.as_deref(), expression);
     }
-    let (group, topic) = (&*request.consumer_group, &*request.topic);
+    let group = &*request.consumer_group;
+    let topic = &*request.topic;
     let missing = |what: &str| {
         ResponseError::new(
             ResponseCode::SUBSCRIPTION_NOT_EXIST,
@@ -290,7 +291,8 @@ pub fn respond(
         return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
     }
     let head = caller.head(ResponseCode::SUCCESS, None);
-    let (begin, body) = (frame::begin(out, &head, &found), out.len());
+    let begin = frame::begin(out, &head, &found);
+    let body = out.len();
     let read = read_records(broker, entries, out).map(|count| {
         if let Some(damaged) = entries.get(count) {
             let records = out.split_off(body);
@@ -559,9 +561,13 @@ fn select_by_properties(
     end: u64,
     chosen: &mut Vec<Entry>,
 ) -> std::io::Result<Selected> {
-    let (started_at, mut filtered_bytes) = (Instant::now(), 0);
-    let (mut next, mut last, mut bytes) = (pull.offset as u64, None, 0);
-    let (mut block, mut records) = (Vec::new(), Vec::new());
+    let started_at = Instant::now();
+    let mut filtered_bytes = 0;
+    let mut next = pull.offset as u64;
+    let mut last = None;
+    let mut bytes = 0;
+    let mut block = Vec::new();
+    let mut records = Vec::new();
     let limit = next + MAX_SCANNED;
     loop {
         block.clear();
@@ -600,7 +606,8 @@ fn stop_at_hole(replica: &Replica, pull: &Pull, next: u64, block: &mut Vec<Entry
         return Ok(());
     }
     let dense = block.iter().zip(next..).take_while(|(entry, offset)| entry.queue_offset == *offset).count();
-    let (missing, next_intact) = (next + dense as u64, block[dense].queue_offset);
+    let missing = next + dense as u64;
+    let next_intact = block[dense].queue_offset;
     if !replica.store.is_in_hole(&pull.queue, missing) {
         return Ok(());
     }
@@ -637,7 +644,8 @@ pub(crate) fn fetch(
     max: usize,
     out: &mut Vec<Entry>,
 ) -> std::io::Result<()> {
-    let (from, max) = (offsets.start, max.min(offsets.end.saturating_sub(offsets.start) as usize));
+    let from = offsets.start;
+    let max = max.min(offsets.end.saturating_sub(offsets.start) as usize);
     match queue.entries(from, max, false, out) {
         Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => {
             let from = out.last().map_or(from, |e| e.queue_offset + 1);

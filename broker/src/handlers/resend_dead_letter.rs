@@ -37,7 +37,9 @@ const QUEUE: u32 = 0;
 /// # Errors
 /// `ILLEGAL_OPERATION`, with the remedy, if the group might not receive the copy.
 pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult, ResponseError> {
-    let (received_at, mut batch, group) = (Instant::now(), Batch::default(), &*r.group);
+    let received_at = Instant::now();
+    let mut batch = Batch::default();
+    let group = &*r.group;
     batch.set_role_generation(broker.store.role_generation());
     check_limits(broker).map_err(|error| match error.code {
         // A draining master never becomes writable again, so repeating the request would not help.

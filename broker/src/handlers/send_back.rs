@@ -30,7 +30,8 @@ use crate::writes::copy::copy_to;
 
 /// Stores a failed message as a retry or a dead letter. It is acknowledged with the same durability as a send.
 pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResult, ResponseError> {
-    let (received_at, mut batch) = (Instant::now(), Batch::default());
+    let received_at = Instant::now();
+    let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
     check_limits(broker)?;
     let group = find_group(broker, &r.group)?;
@@ -89,7 +90,8 @@ fn push_retry(
     let topic = topic_of_group(broker, retry_topic_config(&group.group_name, group.retry_queue_nums))?;
     // Derive the queue from the physical offset, which spreads retries without any state.
     let queue_id = (record.physical_offset as u64 / 64 % group.retry_queue_nums as u64) as u32;
-    let (name, levels) = (&group.group_name, &broker.config.delay_levels);
+    let name = &group.group_name;
+    let levels = &broker.config.delay_levels;
     let retry_properties = retry_owner::mark_pull_retry(retry::retry_properties(record, name), name);
     let scheduled = pending::by_level(&topic.topic_name, queue_id, &retry_properties, level, levels);
     broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;

@@ -196,7 +196,8 @@ fn find_queue(
     request: &SendMessage<'_>,
     last: &mut LastTopic,
 ) -> Result<(u32, Arc<Queue>), SendError> {
-    let (writable, topics) = (&broker.writable_queues, &broker.topics);
+    let writable = &broker.writable_queues;
+    let topics = &broker.topics;
     if let Ok(id) = u32::try_from(request.queue_id)
         && let Some(queue) = writable.get(&mut last.recent, topics.generation(), &request.topic, id)
     {
@@ -438,7 +439,8 @@ fn push_timer(
         Some(share) => broker.timers.schedule_within_share(broker, batch, &record, due_ms, share)?,
         None => broker.timers.schedule(broker, batch, &record, due_ms)?,
     };
-    let (topic, broker_name) = (record.topic.to_owned(), broker.config.name.clone());
+    let topic = record.topic.to_owned();
+    let broker_name = broker.config.name.clone();
     pending.uniq_key = UniqKey::Timer(Box::new(RecallHandle { topic, broker_name, due_ms, id }));
     Ok(())
 }
@@ -486,8 +488,8 @@ fn push_half(
     }
     let share = Tenant::share_of_send(broker, frame, record.topic);
     broker.transactions.admit_half(broker, record.topic, share, batch.role_generation())?;
-    let (topic, properties) =
-        (names::HALF_TOPIC, half::properties(record.topic, queue.id, record.properties));
+    let topic = names::HALF_TOPIC;
+    let properties = half::properties(record.topic, queue.id, record.properties);
     let sys_flag = record.sys_flag & !message::SYS_TRANSACTION;
     let record = NewRecord { topic, queue_id: 0, sys_flag, properties: &properties, ..record };
     check_properties(record.properties_len())?;

@@ -54,7 +54,8 @@ pub fn send(
     if send.batch {
         return Err(ResponseError::illegal_message("replies cannot be sent in a batch"));
     }
-    let (address, now) = (broker.address(), now_ms());
+    let address = broker.address();
+    let now = now_ms();
     let stored = auto_create::store_unbatched(broker, address, peer, frame, &mut LastTopic::default())?;
     if let HandlerResult::Deferred(condition, _) = &stored
         && let Some(flush) = condition.flush

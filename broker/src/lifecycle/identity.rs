@@ -112,7 +112,8 @@ impl Identity {
     /// # Errors
     /// [`IdentityError`]; the broker must not open its store.
     pub fn open(config: &Config) -> Result<Identity, IdentityError> {
-        let (path, found) = (path(config), Identity::find(config)?);
+        let path = path(config);
+        let found = Identity::find(config)?;
         let identity = match check(&path, found, config)? {
             Some(identity) if identity.broker_id == config.id => {
                 if let Ok(Some((text, false))) = mirror::read(&RealDisk, &path) {

@@ -33,7 +33,8 @@ pub fn change(
     let invalid = if to.renew { ResponseCode::NO_MESSAGE } else { ResponseCode::MESSAGE_ILLEGAL };
     update(context, request, invalid, |queue_state, offset, popped_ms| {
         let inflight = queue_state.change(offset, popped_ms, now_ms(), to)?;
-        let (pop_time, invisible_time) = (inflight.popped_ms, inflight.until_ms - inflight.popped_ms);
+        let pop_time = inflight.popped_ms;
+        let invisible_time = inflight.until_ms - inflight.popped_ms;
         Ok(ChangeInvisibleTimeReply { pop_time, invisible_time, revive_qid: ORDERLY })
     })
 }
@@ -46,7 +47,8 @@ fn update<T>(
     invalid_handle: ResponseCode,
     work: impl FnOnce(&mut QueueState, u64, i64) -> Result<T, InvalidHandle>,
 ) -> Result<T, ResponseError> {
-    let (name, client_offset) = (request.lite_topic.as_deref().unwrap_or_default(), request.offset);
+    let name = request.lite_topic.as_deref().unwrap_or_default();
+    let client_offset = request.offset;
     let config = checks::bound_group(context, &request.consumer_group, &request.topic)?;
     if request.queue_id != 0 {
         let remark = format!("queueId[{}] is illegal, a lite topic has only queue 0", request.queue_id);

@@ -25,8 +25,9 @@ pub fn broker_info(context: &LiteContext<'_>) -> Result<BrokerLiteInfo, Response
     let parents = context.topics.all().0.into_iter().filter(|(_, config)| config.is_lite());
     let topic_meta =
         parents.map(|(name, config)| (name, config.lite_expiration_minutes().unwrap_or(NONE))).collect();
-    let (group_meta, topics, mut offset_table_size) =
-        (groups_by_parent(context), context.store.topics().len(), 0);
+    let group_meta = groups_by_parent(context);
+    let topics = context.store.topics().len();
+    let mut offset_table_size = 0;
     context.offsets.visit(|_, _| offset_table_size += 1);
     with_state(context, |State { directory, groups }| {
         Ok(BrokerLiteInfo {
@@ -50,7 +51,8 @@ pub fn parent_info(context: &LiteContext<'_>, r: &TopicName<'_>) -> Result<Paren
     let groups = groups_by_parent(context).remove(&*r.topic).unwrap_or_default();
     with_state(context, |State { directory, .. }| {
         let topics = directory.of(&r.topic).filter(|(_, topic)| !topic.is_deleted(&context.store, &r.topic));
-        let (lite_topic_count, lmq_num) = (topics.count() as i64, directory.len() as i64);
+        let lite_topic_count = topics.count() as i64;
+        let lmq_num = directory.len() as i64;
         Ok(ParentTopicInfo { groups, lite_topic_count, lmq_num, topic: r.topic.to_string(), ttl })
     })
 }
@@ -73,7 +75,8 @@ pub fn topic_info(context: &LiteContext<'_>, r: GetLiteTopicInfo) -> Result<Lite
             min_offset: topic.client_offset(topic.first()),
         });
         // A broker serves whatever was sent to it, however producers spread their lite topics.
-        let (sharding_to_broker, topic_offset) = (offsets.is_some(), offsets.unwrap_or_default());
+        let sharding_to_broker = offsets.is_some();
+        let topic_offset = offsets.unwrap_or_default();
         Ok(LiteTopicInfo { lite_topic, parent_topic, sharding_to_broker, subscriber, topic_offset })
     })
 }

@@ -47,7 +47,9 @@ pub(super) fn choose(
     request: &PopLiteMessage,
     params: &PopParams<'_>,
 ) -> (Vec<Batch>, Blocked) {
-    let (mut batches, mut blocked, mut done) = (Vec::new(), Blocked::default(), Vec::new());
+    let mut batches = Vec::new();
+    let mut blocked = Blocked::default();
+    let mut done = Vec::new();
     let Some(client) = group.clients.get_mut(request.client_id.as_str()) else { return (batches, blocked) };
     client.popped_ms = params.now_ms;
     let mut remaining = request.max_msg_num as usize;
@@ -98,7 +100,8 @@ pub(super) fn choose(
 /// # Errors
 /// The first message cannot be read. A later read error only shortens the response.
 pub(super) fn read(catalog: &Catalog, batches: &mut [Batch]) -> Result<(), ResponseError> {
-    let (mut bytes, max_bytes) = (0, catalog.config.max_pull_bytes.min(MAX_FRAME / 2));
+    let mut bytes = 0;
+    let max_bytes = catalog.config.max_pull_bytes.min(MAX_FRAME / 2);
     for batch in batches {
         for offset in &batch.offsets {
             let record = match read_message(catalog, &batch.topic, *offset) {
@@ -128,7 +131,8 @@ pub(super) fn mark_in_flight(
     params: &PopParams<'_>,
     batches: Vec<Batch>,
 ) -> (Vec<u8>, Vec<i32>) {
-    let (mut body, mut attempts) = (Vec::new(), Vec::new());
+    let mut body = Vec::new();
+    let mut attempts = Vec::new();
     for Batch { name, topic, mut queue_state, offsets, records } in batches {
         let is_same = |now: &LiteTopic| (now.slot.uid, now.base) == (topic.slot.uid, topic.base);
         let is_unchanged = directory.get(&catalog.store, &request.topic, &name).is_some_and(is_same)

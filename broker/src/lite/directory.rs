@@ -72,7 +72,8 @@ impl Directory {
     pub fn load(replica: &Replica) -> Result<Directory, ResponseError> {
         let queues = replica.store.queues_of(LITE_TOPIC);
         let slots = queues.last().map_or(0, |slot| slot.id + 1);
-        let (generation, free) = (replica.store.role_generation(), (0..slots).collect());
+        let generation = replica.store.role_generation();
+        let free = (0..slots).collect();
         let mut directory =
             Directory { generation, parents: HashMap::new(), slots, free, shares: Shares::default() };
         for slot in queues {
@@ -124,7 +125,8 @@ impl Directory {
     ) -> Result<Assignments<'a>, ResponseError> {
         let limit = replica.config.max_lite_topics;
         let mut free = self.free.iter().copied().chain(self.slots..);
-        let (mut added, holder) = (0, share.map_or_else(|| Holder::of_name(parent), |share| share.holder));
+        let mut added = 0;
+        let holder = share.map_or_else(|| Holder::of_name(parent), |share| share.holder);
         let place = |name: &&'a str| {
             if let Some(topic) = self.find(parent, name) {
                 return Ok((*name, topic.clone()));
@@ -160,7 +162,8 @@ impl Directory {
             let pointer = Pointer { parent: parent.to_owned(), name: name.to_owned(), base: *base, at };
             pointer::push(replica, &mut batch, slot, Some(&pointer));
         }
-        let (appended, last_ms) = (append(replica, &mut batch, received_at), now_ms());
+        let appended = append(replica, &mut batch, received_at);
+        let last_ms = now_ms();
         for &(name, last_physical) in &messages[..appended.stored] {
             self.put(parent, name, LiteTopic { last_ms, last_physical, ..assignments[name].clone() });
         }

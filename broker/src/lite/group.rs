@@ -81,8 +81,8 @@ impl Binding {
 impl Groups {
     /// Returns a group's state, creating it if needed. A changed binding resets it.
     pub fn get(&mut self, config: &SubscriptionGroupConfig) -> &mut Group {
-        let (group, binding) =
-            (self.by_name.entry(config.group_name.clone()).or_default(), Binding::of(config));
+        let group = self.by_name.entry(config.group_name.clone()).or_default();
+        let binding = Binding::of(config);
         if group.binding != binding {
             *group = Group { binding, ..Group::default() };
         }

@@ -130,7 +130,8 @@ impl LongPoll for Pop {
 
 impl Pop {
     fn try_pop(&mut self, context: &LiteContext<'_>) -> Result<Option<HandlerResult>, ResponseError> {
-        let (config, request) = (self.check(context)?, &self.request);
+        let config = self.check(context)?;
+        let request = &self.request;
         let params = PopParams {
             now_ms: now_ms(),
             invisible_ms: request.invisible_time,
@@ -230,8 +231,8 @@ impl Suspension {
             self.slots.push(slot);
         }
         if let Some(until_ms) = blocked.until_ms {
-            let (wake_handle, wait_ms) =
-                (self.wake_handle.clone(), until_ms.saturating_sub(now_ms()).clamp(0, MAX_POLL_MS));
+            let wake_handle = self.wake_handle.clone();
+            let wait_ms = until_ms.saturating_sub(now_ms()).clamp(0, MAX_POLL_MS);
             self.timers.spawn(async move {
                 tokio::time::sleep(Duration::from_millis(wait_ms as u64)).await;
                 wake_handle.wake();

@@ -35,7 +35,8 @@ pub fn send(
     peer: &Peer,
     frame: &FrameView<'_>,
 ) -> Result<HandlerResult, ResponseError> {
-    let (received_at, mut batch) = (Instant::now(), Batch::default());
+    let received_at = Instant::now();
+    let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send =

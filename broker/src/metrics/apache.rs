@@ -210,7 +210,8 @@ fn write_connections(out: &mut Families<'_>, broker: &Broker) {
             ("version", version_name(version)),
         ]
     };
-    let (mut producers, mut consumers) = (BTreeMap::new(), BTreeMap::new());
+    let mut producers = BTreeMap::new();
+    let mut consumers = BTreeMap::new();
     for producer in broker.clients.producers(Instant::now(), now_ms()).data.values().flatten() {
         *producers.entry(client(&producer.language, producer.version)).or_insert(0) += 1;
     }
@@ -278,7 +279,8 @@ fn write_latencies(out: &mut Families<'_>, broker: &Broker) {
 }
 
 fn write_timers(out: &mut Families<'_>, broker: &Broker, scheduled: u64) {
-    let (status, counters) = (broker.timers.status(broker).unwrap_or_default(), &broker.timers.counters);
+    let status = broker.timers.status(broker).unwrap_or_default();
+    let counters = &broker.timers.counters;
     out.gauge("rocketmq_timing_messages", "Timer messages that are not due yet.", status.pending as f64);
     out.gauge(
         "rocketmq_timer_enqueue_lag",
@@ -314,7 +316,8 @@ fn largest<K: Ord, V>(
     all: impl IntoIterator<Item = (K, V)>,
     size: fn(&V) -> u64,
 ) -> Vec<(K, V)> {
-    let (mut all, limit) = (Vec::from_iter(all), broker.live.load().max_lag_series);
+    let mut all = Vec::from_iter(all);
+    let limit = broker.live.load().max_lag_series;
     if all.len() > limit {
         all.sort_by(|(a, of_a), (b, of_b)| (Reverse(size(of_a)), a).cmp(&(Reverse(size(of_b)), b)));
         all.truncate(limit);

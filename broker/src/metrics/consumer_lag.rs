@@ -64,7 +64,8 @@ impl ConsumerLag {
     /// Measures the lag. `previous` must be of the same role generation. Blocks on disk I/O, and holds each lock for
     /// only one group.
     pub fn measure(broker: &Broker, previous: Option<&ConsumerLag>) -> ConsumerLag {
-        let (mut lag, limit) = (ConsumerLag::default(), broker.live.load().max_lag_series);
+        let mut lag = ConsumerLag::default();
+        let limit = broker.live.load().max_lag_series;
         for group in broker.groups.snapshot().0.iter().filter(|group| !is_system_group(&group.group_name)) {
             lag.series.extend(series_of(broker, group));
             if lag.series.len() > 2 * limit {
@@ -141,7 +142,8 @@ impl ConsumerLag {
 /// Returns a series for each topic that a group has consumed or subscribes to. Only that of lite topics has its store
 /// times.
 fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
-    let (group, parent) = (&config.group_name, config.lite_parent());
+    let group = &config.group_name;
+    let parent = config.lite_parent();
     let mut topics = lag::topics(broker, group);
     if let Some(connected) = broker.clients.consumer_connection(group) {
         // Broadcasting consumers keep their offsets themselves.
@@ -161,7 +163,8 @@ fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
             let queues = lag::progress(broker, &broker.pop, group, &topic, count);
             (queues.iter().map(Progress::lag).sum(), None, queues)
         };
-        let (group, in_flight) = (group.clone(), queues.iter().map(|at| at.in_flight).sum());
+        let group = group.clone();
+        let in_flight = queues.iter().map(|at| at.in_flight).sum();
         Some(Series { group, topic, messages, in_flight, oldest_ms, oldest_ready_ms: oldest_ms, queues })
     };
     topics.into_iter().filter_map(series).collect()

@@ -25,8 +25,8 @@ pub(super) struct DeadLetters {
 impl DeadLetters {
     /// Adds the dead letters that were stored since `previous`. Blocks on disk I/O.
     pub fn measure(catalog: &Catalog, previous: Option<&DeadLetters>) -> DeadLetters {
-        let (mut counts, mut ends) =
-            (previous.map(|all| all.counts.clone()).unwrap_or_default(), HashMap::new());
+        let mut counts = previous.map(|all| all.counts.clone()).unwrap_or_default();
+        let mut ends = HashMap::new();
         for (name, _) in catalog.store.topics() {
             let Some(group) = name.strip_prefix(DLQ_PREFIX) else { continue };
             for queue in catalog.store.queues_of(&name) {

@@ -21,7 +21,8 @@ impl<T: Send + Sync + 'static> Sampler<T> {
     pub fn sample(&mut self, timeout: Duration, measure: impl FnOnce(&T) -> T + Send + 'static) -> Arc<T> {
         self.wait(Duration::ZERO);
         if self.running.is_none() {
-            let ((sender, receiver), previous) = (mpsc::sync_channel(1), self.latest.clone());
+            let (sender, receiver) = mpsc::sync_channel(1);
+            let previous = self.latest.clone();
             let thread = std::thread::Builder::new().name("metrics".to_owned());
             match thread.spawn(move || drop(sender.send(measure(&previous)))) {
                 Ok(_) => self.running = Some((Instant::now(), receiver)),

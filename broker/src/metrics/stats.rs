@@ -87,7 +87,8 @@ impl Stats {
             let series = inner.topics.entry(topic.clone()).or_default();
             let mut traffic = Totals::default();
             for queue in catalog.store.queues_of(topic) {
-                let (id, next) = (queue.id, queue.next());
+                let id = queue.id;
+                let next = queue.next();
                 let before = series.offsets.insert(id, next).unwrap_or(0);
                 if last_sample.is_some() {
                     // An offset that went backwards means that the topic was recreated.
@@ -230,7 +231,8 @@ fn sample_consumer_offsets(
         let Some(series) = groups.get_mut(key) else { return };
         let mut traffic = Vec::new();
         for (id, offset) in queues {
-            let (id, to) = (*id as u32, (*offset).max(0) as u64);
+            let id = *id as u32;
+            let to = (*offset).max(0) as u64;
             if let Some(from) = series.offsets.insert(id, to).filter(|from| *from < to) {
                 traffic.push((id, from, to));
             }
@@ -317,7 +319,8 @@ impl History {
         let (now, totals) = self.now;
         std::array::from_fn(|window| {
             let (window_start, before) = self.samples[window].front().copied().unwrap_or(self.now);
-            let (sum, messages) = (value(totals) - value(before), totals.messages - before.messages);
+            let sum = value(totals) - value(before);
+            let messages = totals.messages - before.messages;
             let seconds = now.duration_since(window_start).as_secs_f64();
             let per = |by: f64| if by > 0.0 { sum as f64 / by } else { 0.0 };
             BrokerStatsItem { avgpt: per(messages as f64), sum: sum as i64, tps: per(seconds) }

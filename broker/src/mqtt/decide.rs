@@ -86,7 +86,9 @@ impl Decision<'_> {
 
     /// Applies the entries of a write that have not been applied yet, and returns the verdicts of all.
     pub fn write(&mut self, header: WriteHeader, entries: Vec<Entry>) -> Result<Vec<Verdict>, String> {
-        let (id, number, count) = (header.gateway, header.number, entries.len());
+        let id = header.gateway;
+        let number = header.number;
+        let count = entries.len();
         if number == 1 && !self.state.gateways.contains_key(&id) {
             if self.state.gateways.len() >= MAX_GATEWAYS {
                 return Err(format!("{MAX_GATEWAYS} gateways already hold a lease"));
@@ -371,7 +373,8 @@ impl Decision<'_> {
             };
             let expires_ms =
                 properties::get(&message.properties, property::EXPIRES).and_then(|ms| ms.parse().ok());
-            let (size, copy) = (retained_bytes(&message) as u32, self.copy(message.clone(), self.now_ms));
+            let size = retained_bytes(&message) as u32;
+            let copy = self.copy(message.clone(), self.now_ms);
             Change::PutRetained { name, row: Retained { copy, size, user, expires_ms, published_at: None } }
         });
         self.push(Target::Queue(queue), message);

@@ -72,9 +72,12 @@ pub(super) fn commit<T>(
         let queue = |id| {
             broker.store.queue_or_create(MQTT_JOURNAL_TOPIC, id).ok_or("the store has no room for a queue")
         };
-        let (changes, copies) = (queue(CHANGES)?, queue(COPIES)?);
+        let changes = queue(CHANGES)?;
+        let copies = queue(COPIES)?;
         state.place.offset = changes.next();
-        let (base, topics_version, now_ms) = (state.base().offset, state.topics_version, now_ms());
+        let base = state.base().offset;
+        let topics_version = state.topics_version;
+        let now_ms = now_ms();
         let mut decision = Decision {
             state,
             router: &mut Topics { broker, last: None },
@@ -232,7 +235,9 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
     let (Some(queue), Some(base)) = (store.queue(MQTT_JOURNAL_TOPIC, CHANGES), recorded_base(store)?) else {
         return Ok(replay.state);
     };
-    let (started, first, end) = (Instant::now(), queue.bounds().0, queue.next());
+    let started = Instant::now();
+    let first = queue.bounds().0;
+    let end = queue.next();
     if base < first {
         error!(
             base,
@@ -240,7 +245,9 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
             "this replica lacks the start of the MQTT journal; older sessions and retained messages are lost"
         );
     }
-    let (mut next, mut entries, mut bytes) = (base, Vec::new(), Vec::new());
+    let mut next = base;
+    let mut entries = Vec::new();
+    let mut bytes = Vec::new();
     while next < end {
         entries.clear();
         bytes.clear();
@@ -267,7 +274,8 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
     replay.apply_last(false)?;
     let mut state = replay.state;
     state.place.offset = end;
-    let (sessions, retained) = (state.session_ids.len(), state.retained.len());
+    let sessions = state.session_ids.len();
+    let retained = state.retained.len();
     info!(sessions, retained, records = end - base, elapsed = ?started.elapsed(), "replayed the MQTT journal");
     Ok(state)
 }
@@ -308,7 +316,8 @@ impl Replay<'_> {
 
     fn apply_last(&mut self, is_complete: bool) -> io::Result<()> {
         let Some(Append { place, changes, mut end }) = self.last.take() else { return Ok(()) };
-        let (next_place, mut rest) = (std::mem::replace(&mut self.state.place, place), &changes[..]);
+        let next_place = std::mem::replace(&mut self.state.place, place);
+        let mut rest = &changes[..];
         while !rest.is_empty() {
             match Change::take(&mut rest).map_err(io::Error::other)? {
                 Change::Expect { key } if !is_complete && !self.skip_expected(&mut end, key)? => {

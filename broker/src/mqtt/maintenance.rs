@@ -38,7 +38,8 @@ const SLACK_BYTES: u64 = 8 << 20;
 
 /// Runs until the broker stops.
 pub async fn run(broker: Arc<Broker>) {
-    let (mut unused_shares, mut is_failing) = (HashSet::new(), false);
+    let mut unused_shares = HashSet::new();
+    let mut is_failing = false;
     for tick in 0_u64.. {
         broker.mqtt.lists.drop_unused();
         if !broker.role.is_master() || !journal::exists(&broker.store) {

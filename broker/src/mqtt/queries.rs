@@ -70,7 +70,9 @@ pub fn candidates<'a>(
 }
 
 fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<Retained>, Option<String>) {
-    let (limit, mut rows, mut bytes) = ((request.limit as usize).clamp(1, MAX_PAGE), Vec::new(), 0);
+    let limit = (request.limit as usize).clamp(1, MAX_PAGE);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     let mut candidates = candidates(state, request.filter.as_ref(), &request.after).enumerate().peekable();
     while let Some((scanned, (name, row, is_match))) = candidates.next() {
         if is_match && row.expires_ms.is_none_or(|expires_ms| expires_ms > now_ms) {
@@ -86,7 +88,8 @@ fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<R
 
 /// Responds with the records of the first locations, as many as fit in a page.
 pub fn fetch(broker: &Broker, locations: Vec<Location>) -> Result<HandlerResult, ResponseError> {
-    let (mut records, mut bytes) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut bytes = 0;
     for location in locations.into_iter().take(MAX_PAGE) {
         let record = match blocking(|| broker.store.read_record(location.offset)) {
             Ok(record) => Some(record.into_boxed_slice()),
@@ -146,15 +149,17 @@ pub fn status(state: &State) -> Status {
 /// Returns what sessions have yet to read in a broker group. A shared subscription has consumer offsets instead of a
 /// position, and is listed as `TOPIC@GROUP`. Filters with a root wildcard read only the home group.
 pub fn backlog(state: &State, broker: &str) -> Backlog {
-    let (mut offsets, mut times) = (BTreeMap::new(), BTreeMap::<Cow<str>, i64>::new());
+    let mut offsets = BTreeMap::new();
+    let mut times = BTreeMap::<Cow<str>, i64>::new();
     for session in state.sessions() {
         times.extend(session.state.subscriptions.iter().filter_map(|subscription| {
-            let (share, topic) =
-                (subscription.share.as_ref()?, topic_of(split_share(&subscription.filter)?.1)?);
+            let share = subscription.share.as_ref()?;
+            let topic = topic_of(split_share(&subscription.filter)?.1)?;
             Some((format!("{topic}@{}", share.group).into(), share.since_ms))
         }));
         let unshared = session.state.subscriptions.iter().filter(|subscription| subscription.share.is_none());
-        let (offset, since_ms) = (first_unread(session, broker), session.state.positions.since_ms);
+        let offset = first_unread(session, broker);
+        let since_ms = session.state.positions.since_ms;
         for topic in unshared.filter_map(|subscription| topic_of(&subscription.filter)) {
             match offset {
                 Some(offset) => {

@@ -93,7 +93,8 @@ impl Lists {
         let shared = lists.get(&id)?.clone();
         let mut list = shared.lock();
         // Concurrent requests repeat each other's additions.
-        let (repeated, before) = (list.topics.len().checked_sub(known)?, list.bytes);
+        let repeated = list.topics.len().checked_sub(known)?;
+        let before = list.bytes;
         for topic in topics.into_iter().skip(repeated) {
             list.bytes += size_of::<String>() + topic.len();
             list.has_published_topics |= topic == PUBLISHED_TOPICS;
@@ -161,7 +162,8 @@ struct Poll {
 
 impl Poll {
     fn read(&mut self, broker: &Broker) -> Result<ReadResult, ResponseError> {
-        let (store, generation) = (&broker.store, broker.store.role_generation());
+        let store = &broker.store;
+        let generation = broker.store.role_generation();
         // Fixed before the topics and their queues are looked at, so that every record before it is found.
         let end = store.readable_end();
         self.queues = self.current_queues(broker)?;
@@ -281,7 +283,8 @@ pub(super) fn merge(
 fn merge_entries(queues: &[Arc<Queue>], from: u64, mut end: u64) -> io::Result<(Vec<Entry>, u64)> {
     let starts = queues.iter().map(|queue| (queue, queue.offset_at(from)));
     let starts: Vec<_> = starts.filter(|(queue, first)| *first < queue.next()).collect();
-    let (per_queue, mut entries) = (MIN_PER_QUEUE.max(MAX_RECORDS / starts.len().max(1)), Vec::new());
+    let per_queue = MIN_PER_QUEUE.max(MAX_RECORDS / starts.len().max(1));
+    let mut entries = Vec::new();
     for (queue, first) in starts {
         let before = entries.len();
         queue.entries(first, per_queue + 1, true, &mut entries)?;

@@ -7,7 +7,8 @@ use protocol::mqtt::SessionState;
 pub fn adapt(state: &SessionState, home: &str) -> Option<SessionState> {
     // Gateways list the home group first.
     let (former, _) = state.positions.offsets.first().filter(|_| state.positions.offset(home).is_none())?;
-    let ((old_stem, old_number), (new_stem, new_number)) = (split(former), split(home));
+    let (old_stem, old_number) = split(former);
+    let (new_stem, new_number) = split(home);
     if old_number.is_empty() || old_number != new_number {
         return None;
     }

@@ -259,7 +259,8 @@ impl State {
 
     fn set_subscription(&mut self, id: u64, filter: &str, new: Option<Subscription>) {
         let Some(Placed { row: mut session, place }) = self.sessions.remove(&id) else { return };
-        let (user, all) = (&session.key.user, &mut session.state.subscriptions);
+        let user = &session.key.user;
+        let all = &mut session.state.subscriptions;
         let found = all.binary_search_by(|known| known.filter.as_str().cmp(filter));
         let old = found.ok().map(|index| all.remove(index));
         let [before, after] = [&old, &new].map(|one| one.as_ref().map_or(0, subscription_bytes));

@@ -37,7 +37,9 @@ impl Frames {
     /// Splits a snapshot into frames. `is_changed` means that the name server may hold other values for these topics.
     pub fn new(snapshot: Snapshot, supports_parts: bool, is_changed: bool) -> Frames {
         let limit = if supports_parts { SMALL_FRAME } else { LARGE_FRAME };
-        let (mut ranges, mut start, mut bytes) = (Vec::new(), 0, 0);
+        let mut ranges = Vec::new();
+        let mut start = 0;
+        let mut bytes = 0;
         for (at, size) in snapshot.topics.iter().map(|topic| size(topic)).enumerate() {
             if bytes + size > limit && at > start {
                 ranges.push(start..at);
@@ -54,7 +56,8 @@ impl Frames {
     }
 
     pub fn body(&self, frame: usize) -> RegisterBrokerBody {
-        let (Snapshot { topics, version, deleted, .. }, range) = (&self.snapshot, &self.ranges[frame]);
+        let Snapshot { topics, version, deleted, .. } = &self.snapshot;
+        let range = &self.ranges[frame];
         let name = |at: usize| topics.get(at).map(|topic| topic.topic_name.clone());
         let gantry_part = match deleted {
             None if self.count() == 1 => None,

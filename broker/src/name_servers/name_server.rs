@@ -102,7 +102,8 @@ struct Sent {
 impl NameServer {
     /// Keeps the broker registered until it must leave, then unregisters.
     pub(super) async fn serve(mut self) {
-        let (mut connected, mut membership) = (None, self.membership.clone());
+        let mut connected = None;
+        let mut membership = self.membership.clone();
         tokio::select! {
             // Unregistering takes priority over another registration.
             biased;
@@ -116,7 +117,9 @@ impl NameServer {
     }
 
     async fn keep_registered(&mut self, slot: &mut Option<Connected>) {
-        let (mut resolver, mut logger, mut failures) = (Resolver::new(&self.name), StateLogger::default(), 0);
+        let mut resolver = Resolver::new(&self.name);
+        let mut logger = StateLogger::default();
+        let mut failures = 0;
         loop {
             let Err(error) = self.register_loop(slot, &mut resolver, &mut logger).await;
             let was_rejected = slot.take().is_some_and(|connected| !connected.is_registered);
@@ -237,7 +240,8 @@ impl Connected {
         registration: &Registration,
         period: u64,
     ) -> Result<(Registered, u64), String> {
-        let (header, scope) = (registration.header(&broker.config), &registration.scope);
+        let header = registration.header(&broker.config);
+        let scope = &registration.scope;
         let last = self.last.take();
         let supports_parts = last.as_ref().is_some_and(|last| last.supports_parts);
         let last = last.filter(|last| last.scope == *scope);
@@ -248,7 +252,8 @@ impl Connected {
             let is_changed = last.as_ref().is_none_or(|last| last.version != snapshot.version);
             Frames::new(snapshot, supports_parts, is_changed)
         });
-        let (is_full, mut registered) = (frames.snapshot.deleted.is_none(), Registered::default());
+        let is_full = frames.snapshot.deleted.is_none();
+        let mut registered = Registered::default();
         for frame in 0..frames.count() {
             let body = blocking(|| frames.body(frame).encode());
             registered =
@@ -258,7 +263,8 @@ impl Connected {
                 return Err("it has dropped the earlier registration".to_owned());
             }
         }
-        let (supports_parts, generation) = (registered.was_registered.is_some(), frames.snapshot.generation);
+        let supports_parts = registered.was_registered.is_some();
+        let generation = frames.snapshot.generation;
         self.last = Some(Sent {
             scope: scope.clone(),
             period,

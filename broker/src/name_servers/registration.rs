@@ -128,7 +128,8 @@ fn addresses(listeners: &ListenerAddresses, own: &str) -> (String, Option<String
 /// version, because name servers ignore topics with an unchanged one. A broker that has never been readable or writable
 /// registers no topics.
 pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
-    let (version, permission) = (snapshot.version, scope.permission);
+    let version = snapshot.version;
+    let permission = scope.permission;
     snapshot.version.state_version = scope.epoch.unwrap_or(version.state_version);
     if permission & READ_WRITE == READ_WRITE {
         return snapshot;

@@ -31,7 +31,8 @@ pub fn ack(context: &PopContext<'_>, r: &AckMessage<'_>, now_ms: i64) -> Result<
 
 /// Acknowledges a batch of messages. As in Java, invalid handles are silently skipped.
 pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), ResponseError> {
-    let (pop_state, mut remaining) = (context.pop.state(context)?, MAX_BATCH);
+    let pop_state = context.pop.state(context)?;
+    let mut remaining = MAX_BATCH;
     if batch.acks.is_empty() {
         return Err(ResponseError::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
     }

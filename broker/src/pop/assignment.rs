@@ -69,7 +69,8 @@ impl LongPoll for Query {
         let connections =
             broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options())).clone();
         let servers = broker.live.load().name_servers.clone();
-        let (topic, queues) = (self.request.topic.clone(), self.queues.clone());
+        let topic = self.request.topic.clone();
+        let queues = self.queues.clone();
         self.lookup.spawn(async move {
             let _ = queues.set(look_up(&connections, &servers, &topic).await);
             wake_handle.wake();

@@ -70,7 +70,8 @@ impl Journal {
         if entries.first().is_none_or(|first| first.queue_offset != base) {
             return Ok(Default::default());
         }
-        let (mut states, mut text) = (BTreeMap::new(), Vec::new());
+        let mut states = BTreeMap::new();
+        let mut text = Vec::new();
         for entry in entries {
             let (_, flags, piece) = read(store, &entry)?;
             if flags & FIRST != 0 {
@@ -103,8 +104,9 @@ impl Journal {
         let base_physical = self.base_physical.take();
         let queue = replica.system_queue(PROGRESS_TOPIC, QUEUE);
         let text = serde_json::to_vec(rows)?;
-        let (first, physical, pieces) =
-            (queue.next(), replica.store.written(), text.len().div_ceil(CHUNK_BYTES));
+        let first = queue.next();
+        let physical = replica.store.written();
+        let pieces = text.len().div_ceil(CHUNK_BYTES);
         for (number, piece) in text.chunks(CHUNK_BYTES).enumerate() {
             let is_last = number + 1 == pieces;
             let base = if is_snapshot && is_last { Some(first) } else { self.base };

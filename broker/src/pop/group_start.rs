@@ -16,7 +16,8 @@ pub fn start(
     r: &StartPopGroup<'_>,
     now_ms: i64,
 ) -> Result<StartPopGroupReply, ResponseError> {
-    let (pop_state, topic) = (context.pop.state(context)?, find_topic(context, &r.topic)?);
+    let pop_state = context.pop.state(context)?;
+    let topic = find_topic(context, &r.topic)?;
     if r.consumer_group.len() > MAX_GROUP {
         return Err(ResponseError::no_group(format!("the group name is longer than {MAX_GROUP} bytes")));
     }

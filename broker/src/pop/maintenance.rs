@@ -15,7 +15,9 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Revives expired messages and writes checkpoints until the role generation ends.
 pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
-    let (mut saved, mut swept, mut is_failing) = (Instant::now(), Instant::now(), false);
+    let mut saved = Instant::now();
+    let mut swept = Instant::now();
+    let mut is_failing = false;
     while let Ok(state) = context.pop.state(context) {
         let mut pause = if state.is_empty() { SWEEP_INTERVAL } else { REVIVE_INTERVAL };
         if state.in_flight() > 0

@@ -147,8 +147,8 @@ impl PopRequest {
     /// suspended.
     pub fn pass(&self, context: &PopContext<'_>, now_ms: i64) -> Result<Pass, ResponseError> {
         let pop_state = context.pop.state(context)?;
-        let (topic, group) =
-            (self.check_topic(context)?, find_consumer_group(context, &self.group, &self.topic)?);
+        let topic = self.check_topic(context)?;
+        let group = find_consumer_group(context, &self.group, &self.topic)?;
         let attempt_id = self.attempt_id.as_deref();
         let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
@@ -180,7 +180,8 @@ impl PopRequest {
             let remark = format!("the broker[{}] pop message is forbidden", catalog.address().ip());
             return Err(ResponseError::no_permission(remark));
         }
-        let (name, topic) = (&self.topic, find_topic(catalog, &self.topic)?);
+        let name = &self.topic;
+        let topic = find_topic(catalog, &self.topic)?;
         if !perm::is_readable(topic.perm) {
             let remark = format!("the topic[{name}] peeking message is forbidden");
             return Err(ResponseError::no_permission(remark));
@@ -199,7 +200,8 @@ impl PopRequest {
         pop_state: &PopState,
         topic: &TopicConfig,
     ) -> Result<Arc<Subscription>, ResponseError> {
-        let (name, group) = (&topic.topic_name, &self.group);
+        let name = &topic.topic_name;
+        let group = &self.group;
         let subscription = match self.is_pop {
             true => pop_state.get_or_create(name, group),
             false => pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group))),
@@ -253,7 +255,8 @@ impl PopRequest {
         params: &PopParams<'_>,
         pass: &mut Pass,
     ) -> Result<(), ResponseError> {
-        let (limits, (min, max)) = (&context.config.pop, slot.queue.bounds());
+        let limits = &context.config.pop;
+        let (min, max) = slot.queue.bounds();
         let mut upcoming = None;
         if slot.queue_state.committed() >= min || !cold::covers(context, &slot.queue.topic) {
             context.pop.counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
@@ -279,7 +282,8 @@ impl PopRequest {
                 self.read_archived(context, slot, (&redeliver, min), (upcoming, max_new), pass, &mut bytes)?;
             (cold::decode_all(&bytes).collect(), next)
         } else {
-            let (mut entries, mut next) = (entries_at(&slot.queue, redeliver)?, slot.queue_state.next());
+            let mut entries = entries_at(&slot.queue, redeliver)?;
+            let mut next = slot.queue_state.next();
             if max_new > 0 && next < max {
                 let chosen =
                     pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
@@ -335,7 +339,8 @@ impl PopRequest {
         pass: &mut Pass,
         bytes: &mut Vec<u8>,
     ) -> Result<u64, ResponseError> {
-        let (used, mut next) = (pass.response.body.len(), slot.queue_state.next());
+        let used = pass.response.body.len();
+        let mut next = slot.queue_state.next();
         let room = max_bytes(context).saturating_sub(used);
         let has_room = archived::read_in_flight(context, slot, (redeliver, min), room, bytes);
         match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {

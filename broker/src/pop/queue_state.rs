@@ -203,7 +203,8 @@ impl QueueState {
                 self.undo_early_acks();
             }
         }
-        let (popped_ms, orderly) = (params.now_ms, params.orderly);
+        let popped_ms = params.now_ms;
+        let orderly = params.orderly;
         let until_ms = popped_ms.saturating_add(params.invisible_ms.max(1));
         let inflight = |offset: &u64| {
             let count = |old: &InFlight| if is_repeated { old.attempts } else { old.attempts_after() };
@@ -260,7 +261,8 @@ impl QueueState {
         to: &ChangeInvisibleTime,
     ) -> Result<InFlight, InvalidHandle> {
         let old = self.find(offset, popped_ms)?;
-        let (invisible_ms, suspended) = (to.invisible_time, to.suspend);
+        let invisible_ms = to.invisible_time;
+        let suspended = to.suspend;
         if to.renew && old.orderly && old.changed {
             // The consumer has chosen its own time through another proxy, which must not be overwritten.
             return Err(InvalidHandle::Superseded);

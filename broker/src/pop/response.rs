@@ -46,7 +46,8 @@ impl PopResponse {
             queue_id: first.queue_id as u32,
             queue_offset: 0,
         };
-        let (source, queue) = (handle.source as u8, handle.queue_id);
+        let source = handle.source as u8;
+        let queue = handle.queue_id;
         let offsets: Vec<String> = found.iter().map(|(record, _)| record.queue_offset.to_string()).collect();
         append_entry(&mut self.fields.start_offset_info, format!("{source} {queue} {}", handle.start_offset));
         append_entry(&mut self.fields.msg_offset_info, format!("{source} {queue} {}", offsets.join(",")));

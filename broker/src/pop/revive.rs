@@ -108,7 +108,8 @@ struct Reviver<'a> {
 impl Reviver<'_> {
     /// Revives the messages of one queue, whose POP state is in `slot`. Returns how many were copied or requeued.
     fn revive(&self, slot: &mut Slot) -> usize {
-        let (counters, now_ms) = (&self.context.pop.counters, self.now_ms);
+        let counters = &self.context.pop.counters;
+        let now_ms = self.now_ms;
         let is_near_limit = slot.queue_state.in_flight() > self.context.config.pop.in_flight_per_queue / 2;
         if slot.due_ms > now_ms && !is_near_limit {
             return 0;
@@ -172,7 +173,8 @@ impl Reviver<'_> {
             return None;
         }
         let group = context.groups.get(&self.subscription.group)?;
-        let (mut bytes, mut batch) = (Vec::new(), Batch::default());
+        let mut bytes = Vec::new();
+        let mut batch = Batch::default();
         batch.set_role_generation(self.pop_state.generation);
         let records = if archived.is_empty() {
             let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;

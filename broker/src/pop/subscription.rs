@@ -171,7 +171,8 @@ impl Subscription {
 
     /// Advances the consumer offsets, given the physical offset up to which the log is durable.
     pub fn publish(&self, catalog: &Catalog, safe: u64) {
-        let (mut state, mut moved) = (self.reconciled(catalog), Queues::new());
+        let mut state = self.reconciled(catalog);
+        let mut moved = Queues::new();
         for (id, slot) in &mut state.slots {
             let now = (slot.queue_state.committed() as i64, catalog.store.written());
             let newest = [Some(now), slot.pending].into_iter().flatten().find(|(_, end)| *end <= safe);

@@ -113,7 +113,9 @@ impl ReviveLog {
                 each_record(store, &queue, from..queue.next(), |record| self.add(record))?;
             }
         }
-        let (mut delivered, mut rows, mut in_flight) = (Delivered::new(store), Vec::new(), 0);
+        let mut delivered = Delivered::new(store);
+        let mut rows = Vec::new();
+        let mut in_flight = 0;
         for (key, history) in self.0 {
             let (topic, group, id) = &key;
             let next = history.next(position.offset(group, topic, *id), position.asked_ms);

@@ -35,7 +35,8 @@ impl ByTag<'_> {
     /// A read fails, or the scan limit is reached without a match.
     pub fn find(&self, replica: &Replica) -> Result<Vec<Vec<u8>>, ResponseError> {
         let queues = replica.store.queues_of(self.topic);
-        let (mut candidates, mut complete) = (Vec::new(), true);
+        let mut candidates = Vec::new();
+        let mut complete = true;
         for queue in &queues {
             complete &=
                 self.scan(&replica.store, queue, MAX_SCANNED / queues.len() as u64, &mut candidates)?;
@@ -67,7 +68,8 @@ impl ByTag<'_> {
         let mut end =
             store.offset_at_or_after(queue, self.times.end().saturating_add(1))?.min(queue.bounds().1);
         let begin = first.max(end.saturating_sub(budget));
-        let (code, enough) = (tags_code(Some(self.tag)), found.len() + self.max);
+        let code = tags_code(Some(self.tag));
+        let enough = found.len() + self.max;
         let mut entries = Vec::new();
         while begin < end && found.len() < enough {
             let from = begin.max(end.saturating_sub(STEP));

@@ -43,6 +43,7 @@ pub fn check_may_consume(group: &SubscriptionGroupConfig, topic: &str) -> Result
 
 /// Returns the remark for a queue id outside a topic's read queues.
 pub fn illegal_queue(topic: &TopicConfig, id: i32) -> String {
-    let (name, queues) = (&topic.topic_name, topic.read_queue_nums);
+    let name = &topic.topic_name;
+    let queues = topic.read_queue_nums;
     format!("queueId[{id}] is illegal, topic:[{name}] topicConfig.readQueueNums:[{queues}]")
 }

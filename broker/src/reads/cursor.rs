@@ -43,7 +43,8 @@ impl Cursor {
             return Ok(());
         };
         // Includes unconfirmed records: anything derived from one comes later in the log and is truncated with it.
-        let (min, max) = (queue.bounds().0, queue.next());
+        let min = queue.bounds().0;
+        let max = queue.next();
         // The cursor is past the end if a power loss dropped the log's tail. Those offsets will be reused.
         self.next = self.next.clamp(min, max);
         let mut entries = Vec::with_capacity(BLOCK);
@@ -125,7 +126,8 @@ pub fn each_record(
     mut offsets: Range<u64>,
     mut each: impl FnMut(&Record<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (mut entries, mut bytes) = (Vec::new(), Vec::new());
+    let mut entries = Vec::new();
+    let mut bytes = Vec::new();
     while !offsets.is_empty() {
         entries.clear();
         bytes.clear();

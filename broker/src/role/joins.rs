@@ -43,7 +43,8 @@ impl Joins {
 }
 
 fn check_identity(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), String> {
-    let (cluster, name) = (slave.cluster_name.as_deref(), slave.broker_name.as_deref());
+    let cluster = slave.cluster_name.as_deref();
+    let name = slave.broker_name.as_deref();
     let id = slave.broker_id.unwrap_or(-1);
     let identities = format!(
         "the slave is {}, the master {}",

@@ -116,7 +116,8 @@ fn master_target(broker: &Broker, link: &SlaveLink) -> Option<Target> {
 }
 
 fn replication_config(broker: &Broker, joined: &Joined) -> SlaveConfig {
-    let (ha, defaults) = (&broker.config.ha, SlaveConfig::default());
+    let ha = &broker.config.ha;
+    let defaults = SlaveConfig::default();
     let epoch = joined.history.as_ref().and_then(|history| history.epochs.last());
     let Some((failover, epoch)) = broker.failover.as_ref().zip(epoch) else {
         return SlaveConfig { heartbeat: ha.heartbeat, housekeeping: ha.housekeeping, ..defaults };
@@ -219,7 +220,8 @@ impl SlaveTask<'_> {
     }
 
     async fn replicate_once(&mut self, target: &Target) -> EndReason {
-        let (broker, link) = (self.broker, self.link);
+        let broker = self.broker;
+        let link = self.link;
         let master = MasterContext { broker, link, connections: self.connections.clone(), target };
         let joined = match join(&master).await {
             Ok(joined) => joined,

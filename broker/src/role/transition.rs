@@ -57,8 +57,9 @@ pub async fn run(
             end.send_replace(true);
             next
         };
-        let (is_master, pending, end_of_archive) =
-            (broker.role.target_role() == TargetRole::Master, handing_over_to.take(), ended.clone());
+        let is_master = broker.role.target_role() == TargetRole::Master;
+        let pending = handing_over_to.take();
+        let end_of_archive = ended.clone();
         let role = run_role(&broker, generation, pending.is_some(), port.as_ref(), ended);
         let archive = async {
             match is_master {
@@ -163,13 +164,17 @@ fn spawn_schedulers(
     generation: RoleGeneration,
     ended: &watch::Receiver<bool>,
 ) -> [JoinHandle<()>; 4] {
-    let (b, end) = (broker.clone(), ended.clone());
+    let b = broker.clone();
+    let end = ended.clone();
     let delays = tokio::spawn(async move { delays::run(&b, &b.delays, generation, end).await });
-    let (b, end) = (broker.clone(), ended.clone());
+    let b = broker.clone();
+    let end = ended.clone();
     let timers = tokio::spawn(async move { timer::deliver(&b, &b.timers, generation, end).await });
-    let (b, end) = (broker.clone(), ended.clone());
+    let b = broker.clone();
+    let end = ended.clone();
     let checks = tokio::spawn(async move { checks::run(&b.transaction_context(), generation, end).await });
-    let (b, end) = (broker.clone(), ended.clone());
+    let b = broker.clone();
+    let end = ended.clone();
     let pops = tokio::spawn(async move { pop::maintenance::run(&b.pop_context(), end).await });
     [delays, timers, checks, pops]
 }

@@ -164,7 +164,9 @@ pub fn after_last_referenced(queue: &Queue, mut next: u64, referenced: &[u64]) -
 
 /// Returns the offset of the first entry for which `is_before` is false, by binary search.
 pub fn partition_point(queue: &Queue, is_before: impl Fn(&Entry) -> bool) -> io::Result<u64> {
-    let (mut low, mut high, mut one) = (queue.bounds().0, queue.next(), Vec::with_capacity(1));
+    let mut low = queue.bounds().0;
+    let mut high = queue.next();
+    let mut one = Vec::with_capacity(1);
     while low < high {
         let middle = low.midpoint(high);
         queue.entries(middle, 1, true, &mut one)?;

@@ -78,7 +78,8 @@ impl DelayScheduler {
         generation: RoleGeneration,
         counters: Arc<DeliveryCounters>,
     ) -> io::Result<DelayScheduler> {
-        let (store, levels) = (&replica.store, &replica.config.delay_levels);
+        let store = &replica.store;
+        let levels = &replica.config.delay_levels;
         let old = replica.store.queues_of(SCHEDULE_TOPIC);
         if old.iter().any(|queue| queue.next() > 0) {
             checkpoint::begin(replica, generation, || first_progress(replica))?;
@@ -89,7 +90,8 @@ impl DelayScheduler {
         let level = |queue: Arc<Queue>| {
             let next = checkpointed.next(&queue)?;
             let stored_by = (queue.next(), store.now_ms());
-            let (delay_ms, counters) = (levels.delay_ms(queue.id + 1), counters.clone());
+            let delay_ms = levels.delay_ms(queue.id + 1);
+            let counters = counters.clone();
             Ok(Level { delay_ms, queue, next, due: None, stored_by, counters })
         };
         let queues = (0..count).filter_map(|id| store.queue_or_create(SCHEDULE_TOPIC, id));
@@ -122,7 +124,8 @@ impl DelayScheduler {
     /// Delivers one batch of due messages per level. Returns when to run next, or `None` if the role generation has
     /// ended. Blocks on disk I/O.
     pub fn deliver_due(&mut self, catalog: &Catalog, now_ms: i64) -> Option<NextRun> {
-        let (mut at, mut failure) = (None, None);
+        let mut at = None;
+        let mut failure = None;
         let clock_ms = catalog.store.now_ms();
         // Forward jumps count too: a bound from a clock that was behind would make every message due.
         let has_jumped = crate::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
@@ -254,7 +257,8 @@ impl Level {
     ) -> io::Result<()> {
         batch.clear();
         // The queue offset of each record, and its index in the batch unless it is dropped.
-        let (mut done, mut late_ms) = (Vec::new(), 0);
+        let mut done = Vec::new();
+        let mut late_ms = 0;
         while let Decoded::Record(record) = message::decode(records, records.len())
             && let due = self.due_at(record.queue_offset as u64, record.store_timestamp)
             && due <= now_ms
@@ -307,7 +311,8 @@ pub fn oldest_gantry_record(replica: &Replica) -> io::Result<Option<u64>> {
 /// Estimates the progress of the Java master that wrote this log. Java does not record deliveries in the log, so
 /// everything that was due shortly before the log's end counts as delivered. Empty without pending records.
 fn java_progress(replica: &Replica) -> io::Result<Delayed> {
-    let (store, levels) = (&replica.store, &replica.config.delay_levels);
+    let store = &replica.store;
+    let levels = &replica.config.delay_levels;
     let end = store.last_store_time() - JAVA_MAX_LATENESS_MS;
     let mut next = std::collections::BTreeMap::new();
     for queue in replica.store.queues_of(SCHEDULE_TOPIC) {

@@ -33,8 +33,8 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     let store = &replica.store;
     // Read first, so that records appended from here on come after it.
     let end = store.written();
-    let (delayed, transactions) =
-        (checkpoint::last::<Delayed>(store)?, checkpoint::last::<TransactionProgress>(store)?);
+    let delayed = checkpoint::last::<Delayed>(store)?;
+    let transactions = checkpoint::last::<TransactionProgress>(store)?;
     // A power loss could drop a delivery, and then its pending record is needed again.
     if !is_durable(replica, &delayed) || !is_durable(replica, &transactions) {
         return Ok(None);

@@ -50,7 +50,8 @@ pub fn original_topic<'r>(record: &Record<'r>, group: &str) -> &'r str {
 
 /// Returns the properties of a group's retry, which include the original topic and message id.
 pub fn retry_properties(record: &Record<'_>, group: &str) -> String {
-    let (get, topic) = (|name| properties::get(record.properties, name), original_topic(record, group));
+    let get = |name| properties::get(record.properties, name);
+    let topic = original_topic(record, group);
     let mut text = match get(names::RETRY_TOPIC) == Some(topic) {
         true => record.properties.to_owned(),
         false => properties::with(record.properties, names::RETRY_TOPIC, topic),

@@ -13,13 +13,15 @@ use crate::takeover::position::Position;
 
 /// Writes the checkpoint and returns the number of pending messages.
 pub fn import(replica: &Replica, position: &Position) -> io::Result<u64> {
-    let (store, mut progress, mut backlog) = (&replica.store, Delayed::default(), 0);
+    let store = &replica.store;
+    let mut progress = Delayed::default();
+    let mut backlog = 0;
     let mut delivered = Delivered::new(store);
     for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
         let level = queue.id + 1;
         let reported = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
-        let (mut next, delay_ms) =
-            (reported.clamp(queue.bounds().0, queue.next()), replica.config.delay_levels.delay_ms(level));
+        let mut next = reported.clamp(queue.bounds().0, queue.next());
+        let delay_ms = replica.config.delay_levels.delay_ms(level);
         while with_record(store, &queue, next, |record| {
             delivered.has(record, record.store_timestamp + delay_ms)
         })? == Some(true)

@@ -53,7 +53,8 @@ impl LiveWatch {
             }
         };
         self.unreadable = None;
-        let (member, from) = (member.clone(), self.file.display().to_string());
+        let member = member.clone();
+        let from = self.file.display().to_string();
         self.seen = text.clone().or(self.seen.take());
         let work = move || {
             if let Some(text) = text {

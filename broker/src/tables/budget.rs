@@ -85,7 +85,8 @@ impl Budget {
         if amount == 0 && reservation.amount == 0 {
             return Ok(());
         }
-        let (Limit { name, value, used }, tenant) = (&*self.0, Tenant::current());
+        let Limit { name, value, used } = &*self.0;
+        let tenant = Tenant::current();
         let (used, shares) = &mut *used.lock();
         let held = || tenant.as_ref().map(|tenant| shares.held(&tenant.holder));
         decide(*value, *used, held, amount.saturating_sub(reservation.amount)).map_err(|exceeded| {

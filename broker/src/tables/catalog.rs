@@ -54,7 +54,8 @@ impl Catalog {
     pub fn open(replica: Replica) -> Result<Catalog, LoadError> {
         let Replica { config, store, .. } = &replica;
         let dir = config.store_dir.join("config");
-        let (levels, known) = (config.delay_levels.last(), store.topics());
+        let levels = config.delay_levels.last();
+        let known = store.topics();
         // At least Java's 18 queues, plus any that may still hold messages of a removed delay level.
         let existing =
             known.iter().find(|(topic, _)| &**topic == SCHEDULE_TOPIC).map_or(0, |(_, last)| last + 1);

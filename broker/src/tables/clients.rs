@@ -152,7 +152,8 @@ impl Clients {
         };
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
-        let (mut changed, mut failure) = (false, None);
+        let mut changed = false;
+        let mut failure = None;
         for consumer in &data.consumer_data_set {
             let (group_changed, unknown) = inner
                 .register_consumer(&self.budget, peer.id, consumer, data.without_sub, member())

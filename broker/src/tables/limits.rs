@@ -76,7 +76,8 @@ impl Table {
 /// # Errors
 /// A limit would be exceeded. The remark names the setting.
 pub fn check_topics(catalog: &Catalog, topics: &[TopicConfig]) -> Result<(), ResponseError> {
-    let (held, mut growth) = (catalog.topics.usage.held(), Size::default());
+    let held = catalog.topics.usage.held();
+    let mut growth = Size::default();
     topics.iter().try_for_each(|topic| {
         let old = catalog.topics.get(&topic.topic_name).as_deref().map(Size::of_topic).unwrap_or_default();
         growth = growth.plus(Size::of_topic(topic).minus(old));
@@ -92,7 +93,8 @@ pub fn check_topics(catalog: &Catalog, topics: &[TopicConfig]) -> Result<(), Res
 /// # Errors
 /// A limit would be exceeded. The remark names the setting.
 pub fn check_groups(catalog: &Catalog, groups: &[SubscriptionGroupConfig]) -> Result<(), ResponseError> {
-    let (held, mut growth) = (catalog.groups.usage.held(), Size::default());
+    let held = catalog.groups.usage.held();
+    let mut growth = Size::default();
     groups.iter().try_for_each(|group| {
         let old = catalog.groups.get(&group.group_name).as_deref().map(Size::of_group).unwrap_or_default();
         growth = growth.plus(Size::of_group(group).minus(old));

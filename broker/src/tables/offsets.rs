@@ -211,8 +211,8 @@ impl Offsets {
     /// Returns the whole table and the version it has.
     pub fn all(&self) -> (BTreeMap<String, Queues>, DataVersion) {
         let inner = self.inner.lock();
-        let (entries, version) =
-            (Vec::from_iter(inner.table.iter().map(|(k, v)| (k.clone(), v.clone()))), inner.version);
+        let entries = Vec::from_iter(inner.table.iter().map(|(k, v)| (k.clone(), v.clone())));
+        let version = inner.version;
         // Sort outside the lock, so that commits are not blocked.
         drop(inner);
         (entries.into_iter().collect(), version)

@@ -256,7 +256,8 @@ impl Topics {
     /// Returns all topics without copying them.
     pub fn snapshot(&self) -> Snapshot {
         let locked = self.version.lock();
-        let (version, generation) = (*locked, self.generation());
+        let version = *locked;
+        let generation = self.generation();
         drop(locked);
         let mut topics: Vec<_> = self.table.read().values().cloned().collect();
         topics.sort_unstable_by(|a, b| a.topic_name.cmp(&b.topic_name));
@@ -275,7 +276,8 @@ impl Topics {
             return None;
         }
         let later = recent.changes.iter().rev().take_while(|(generation, _)| *generation > since);
-        let (mut topics, mut deleted) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut deleted = Vec::new();
         for name in BTreeSet::from_iter(later.map(|(_, name)| name)) {
             match self.get(name) {
                 Some(topic) => topics.push(topic),

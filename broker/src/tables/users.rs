@@ -107,7 +107,8 @@ impl Users {
     pub fn set(&self, name: &str, user: Option<StoredUser>) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         let keys = self.access.keys();
-        let (old, new) = (self.get(name), user.map(|user| user.resealed(&keys)));
+        let old = self.get(name);
+        let new = user.map(|user| user.resealed(&keys));
         if old == new {
             return Ok(false);
         }

@@ -27,7 +27,8 @@ impl Fingerprint {
     /// Returns a record's fingerprint, or `None` if it has no unique key. Such a message cannot be identified, so it
     /// may be delivered again.
     pub fn of(record: &Record<'_>) -> Option<Fingerprint> {
-        let (get, mut hasher) = (|name| properties::get(record.properties, name), DefaultHasher::new());
+        let get = |name| properties::get(record.properties, name);
+        let mut hasher = DefaultHasher::new();
         (get(names::UNIQ_KEY)?, get(names::TIMER_OUT_MS), record.body_crc, record.reconsume_times)
             .hash(&mut hasher);
         Some(Fingerprint { born_ms: record.born_timestamp, hash: hasher.finish() })
@@ -36,7 +37,8 @@ impl Fingerprint {
     /// Returns a fingerprint that includes the target queue, for comparing pending records: one message may be sent to
     /// two queues.
     pub fn with_target(pending: &Record<'_>) -> Option<Fingerprint> {
-        let (plain, mut hasher) = (Fingerprint::of(pending)?, DefaultHasher::new());
+        let plain = Fingerprint::of(pending)?;
+        let mut hasher = DefaultHasher::new();
         (plain.hash, pending::target(pending)).hash(&mut hasher);
         Some(Fingerprint { hash: hasher.finish(), ..plain })
     }

@@ -64,7 +64,8 @@ impl Position {
                  this broker follow it as a slave again"
             ));
         }
-        let (remote, local) = (DelayLevels::parse(self.settings.get(LEVELS)?)?, &config.delay_levels);
+        let remote = DelayLevels::parse(self.settings.get(LEVELS)?)?;
+        let local = &config.delay_levels;
         (remote != *local)
             .then(|| format!("{LEVELS} is \"{local}\" here; set it to the Java master's \"{remote}\""))
     }

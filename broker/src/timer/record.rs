@@ -36,8 +36,8 @@ pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Res
     }
     let number: i64 =
         text.parse().map_err(|_| format!("timer message illegal, {name} {text} is not a number"))?;
-    let (due_ms, max_ms) =
-        (number.saturating_mul(unit_ms).saturating_add(from_ms), max_delay.as_millis() as i64);
+    let due_ms = number.saturating_mul(unit_ms).saturating_add(from_ms);
+    let max_ms = max_delay.as_millis() as i64;
     if due_ms > now_ms + max_ms {
         return Err(format!(
             "timer message illegal, the delay time should not be bigger than the max delay {max_ms}ms \
@@ -68,7 +68,8 @@ fn with_target<'p>(
     queue_id: i32,
     due_ms: i64,
 ) -> Result<String, String> {
-    let (queue_id, due_ms) = (queue_id.to_string(), due_ms.to_string());
+    let queue_id = queue_id.to_string();
+    let due_ms = due_ms.to_string();
     let internal = [
         (names::REAL_TOPIC, topic),
         (names::REAL_QUEUE_ID, &queue_id),
@@ -80,7 +81,8 @@ fn with_target<'p>(
         properties::push(&mut text, name, value);
     }
     internal.iter().for_each(|(name, value)| properties::push(&mut text, name, value));
-    let (len, max) = (text.len(), MAX_PROPERTIES - RESERVED_PROPERTY_BYTES);
+    let len = text.len();
+    let max = MAX_PROPERTIES - RESERVED_PROPERTY_BYTES;
     if len > max { Err(format!("message properties length {len} is more than {max}")) } else { Ok(text) }
 }
 

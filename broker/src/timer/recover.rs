@@ -16,7 +16,8 @@ use crate::schedule::{checkpoint, pending};
 /// Writes the initial checkpoint if needed. Call it before storing a timer; see [`checkpoint::begin`].
 pub fn begin(replica: &Replica, generation: RoleGeneration) -> io::Result<()> {
     checkpoint::begin(replica, generation, || {
-        let (queue, mut frontier) = (TimerQueue::of(&replica.store), Frontier::default());
+        let queue = TimerQueue::of(&replica.store);
+        let mut frontier = Frontier::default();
         if !is_from_java(&queue)? {
             // A slave that joined late has Gantry timers without the checkpoint that preceded them.
             return replay(&queue, frontier, 0);
@@ -60,7 +61,8 @@ fn apply(queue: &TimerQueue, frontier: &mut Frontier, record: &Record<'_>) -> io
 
 /// Returns the physical offset of the first timer that must be retained, on a master or a slave.
 pub fn first_needed(replica: &Replica) -> io::Result<Option<u64>> {
-    let (store, queue) = (&replica.store, TimerQueue::of(&replica.store));
+    let store = &replica.store;
+    let queue = TimerQueue::of(&replica.store);
     if !checkpoint::exists::<Frontier>(store) && is_from_java(&queue)? {
         // Java copies its timers forward itself, and never records that one can be deleted.
         return Ok(None);

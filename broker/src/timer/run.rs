@@ -87,7 +87,8 @@ impl Run {
 
     /// Returns the first block with a timer that is not `is_before`.
     pub fn seek(&self, store: &Store, is_before: impl Fn(&Timer) -> bool) -> io::Result<usize> {
-        let (mut low, mut high) = (0, self.blocks());
+        let mut low = 0;
+        let mut high = self.blocks();
         while low < high {
             let middle = low.midpoint(high);
             match self.block(store, middle)?.last().is_some_and(&is_before) {
@@ -139,7 +140,9 @@ impl Run {
 /// Removes the files that are not runs of `span` offsets of the queue, and writes one that is missing. Returns whether
 /// it wrote one.
 pub fn maintain(queue: &TimerQueue, span: u64) -> io::Result<bool> {
-    let (disk, dir, offsets) = (queue.store.disk(), queue.store.timers_dir(), queue.offsets());
+    let disk = queue.store.disk();
+    let dir = queue.store.timers_dir();
+    let offsets = queue.offsets();
     let mut others: BTreeSet<String> = store::disk::list_if_exists(disk, &dir)?.into_iter().collect();
     let wanted = (offsets.start / span..offsets.end / span).map(|number| number * span..(number + 1) * span);
     let missing: Vec<_> = wanted.filter(|offsets| !others.remove(&name(offsets))).collect();

@@ -174,7 +174,8 @@ impl Scheduler {
         // The clock may have gone back between two batches of this millisecond.
         self.recalls = None;
         let first = |code| Timer { code, ..Timer::default() };
-        let (code, wanted) = (handle.due_ms * 2, format!("{}+{}", handle.topic, handle.id));
+        let code = handle.due_ms * 2;
+        let wanted = format!("{}+{}", handle.topic, handle.id);
         for timer in self.index.range(&self.queue.store, &self.frontier, first(code)..first(code + 1))? {
             if self.queue.with_record(timer, record::identity)? == wanted {
                 return Ok(true);
@@ -192,7 +193,8 @@ impl Scheduler {
         };
         self.counters.lateness.record(now_ms, now_ms - first.due_ms());
         let messages: Vec<Timer> = due.iter().filter(|timer| !timer.is_recall()).copied().collect();
-        let (mut bytes, mut recalled) = (Vec::new(), 0);
+        let mut bytes = Vec::new();
+        let mut recalled = 0;
         for (timer, source) in messages.iter().zip(self.queue.records(&messages, &mut bytes)?) {
             if self.is_recalled(timer, &source)? {
                 recalled += 1;
@@ -226,7 +228,8 @@ impl Scheduler {
     /// Advances [`Frontier::from`] over timers that are done and over those that it copies out of expiring segments.
     /// Returns true when it cannot advance further.
     fn sweep(&mut self, replica: &Replica, now_ms: i64) -> io::Result<bool> {
-        let (expiring, end) = (replica.store.expiring_end(now_ms), self.index.end.min(self.swept + CHUNK));
+        let expiring = replica.store.expiring_end(now_ms);
+        let end = self.index.end.min(self.swept + CHUNK);
         let timers = self.queue.read(self.swept..end)?;
         let pending: Vec<Timer> =
             timers.iter().filter(|timer| self.frontier.is_pending(timer)).copied().collect();
@@ -251,7 +254,8 @@ impl Scheduler {
         if self.frontier.steps != self.checkpointed.steps {
             self.write_checkpoint(replica)?;
         }
-        let (mut bytes, mut dropped) = (Vec::new(), 0);
+        let mut bytes = Vec::new();
+        let mut dropped = 0;
         for (timer, source) in timers.iter().zip(self.queue.records(timers, &mut bytes)?) {
             if is_orphan(replica, &source) {
                 dropped += u64::from(!timer.is_recall());

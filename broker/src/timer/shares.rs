@@ -30,8 +30,8 @@ impl TimerShares {
     }
 
     pub fn add(&mut self, holder: Holder, bytes: usize, due_ms: u64, now_ms: u64) {
-        let (key, step_ms) =
-            (holder.reduce(KEYS), (due_ms.saturating_sub(now_ms) / STEPS_PER_DELAY).next_power_of_two());
+        let key = holder.reduce(KEYS);
+        let step_ms = (due_ms.saturating_sub(now_ms) / STEPS_PER_DELAY).next_power_of_two();
         *self.due.entry((due_ms.next_multiple_of(step_ms), key)).or_default() += bytes;
         self.bytes.add(key, bytes);
     }

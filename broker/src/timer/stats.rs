@@ -56,7 +56,8 @@ impl TimerStats {
         if elapsed_ms < SAMPLE_MS {
             return;
         }
-        let (end, rate) = (queue.offsets().end, |count: u64| count as f64 * 1e3 / elapsed_ms as f64);
+        let end = queue.offsets().end;
+        let rate = |count: u64| count as f64 * 1e3 / elapsed_ms as f64;
         self.status.enqueue_rate = rate(end.saturating_sub(self.last_sample.1));
         self.status.dequeue_rate = rate(self.completed);
         (self.last_sample, self.completed) = ((now_ms, end), 0);

@@ -25,12 +25,16 @@ pub fn import(
     position: &Position,
     on_pop: &mut dyn FnMut(&Record<'_>) -> io::Result<()>,
 ) -> io::Result<usize> {
-    let (store, queue, mut frontier) = (&replica.store, TimerQueue::of(&replica.store), Frontier::default());
+    let store = &replica.store;
+    let queue = TimerQueue::of(&replica.store);
+    let mut frontier = Frontier::default();
     let seen = queue.first_from(position.timer_offset)?.map_or(store.written(), |timer| timer.physical);
     let last_done = Timer { code: position.timer_read_ms * 2 - 1, physical: u64::MAX, ..Timer::default() };
     frontier.pass(&last_done, seen);
 
-    let (mut delivered, mut rolls, mut pending) = (Delivered::new(store), Rolls::default(), Vec::new());
+    let mut delivered = Delivered::new(store);
+    let mut rolls = Rolls::default();
+    let mut pending = Vec::new();
     let mut last_obsolete = None;
     // Backwards, so that a roll is known before its source.
     for from in Vec::from_iter(queue.offsets().step_by(CHUNK as usize)).into_iter().rev() {

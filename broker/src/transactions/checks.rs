@@ -120,7 +120,8 @@ impl Round {
         let _ = context.transactions.with_open(context, |_| ());
         let planned =
             context.transactions.with_loaded(|open| open.plan_round(now_ms, limits)).unwrap_or_default();
-        let (to_check, to_discard) = (planned.to_check.into(), planned.to_discard);
+        let to_check = planned.to_check.into();
+        let to_discard = planned.to_discard;
         let (reached, missed) = Default::default();
         Round { now_ms, limits, to_check, to_discard, reached, missed, stalled_batches: 0, turn }
     }
@@ -129,7 +130,8 @@ impl Round {
     /// limited time.
     pub fn send_batch(&mut self, context: &TransactionContext<'_>) -> bool {
         let batch_size = (context.config.transactions.check_rate / BATCHES_PER_SECOND).max(1);
-        let (mut sent, mut postponed) = (0, Vec::new());
+        let mut sent = 0;
+        let mut postponed = Vec::new();
         // Once a group is busy or offline, its other half messages need not be read.
         let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
         while sent < batch_size

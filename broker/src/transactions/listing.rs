@@ -26,7 +26,8 @@ pub fn list(
     context: &TransactionContext<'_>,
     r: &GetOpenTransactions<'_>,
 ) -> Result<OpenTransactions, ResponseError> {
-    let (settings, from) = (&context.config.transactions, u64::try_from(r.from).unwrap_or(0));
+    let settings = &context.config.transactions;
+    let from = u64::try_from(r.from).unwrap_or(0);
     let next_round = context.transactions.next_round.load(Ordering::Relaxed).max(now_ms());
     let interval_ms = settings.check_interval.as_millis() as i64;
     let check = |half: &Half| next_check(half.due, next_round, interval_ms);
@@ -61,7 +62,8 @@ pub fn unregistered_senders(context: &TransactionContext<'_>) -> UnregisteredSen
         let connected = context.clients.producer_connection(topic).unwrap_or_default();
         connected.connection_set.into_iter().map(|producer| producer.client_id).collect()
     };
-    let (mut producers, mut listed) = (HashMap::new(), UnregisteredSenders::default());
+    let mut producers = HashMap::new();
+    let mut listed = UnregisteredSenders::default();
     let unregistered = senders.iter().map(|sender| &**sender).filter(|(topic, client_id)| {
         !producers.entry(topic).or_insert_with(|| producers_of(topic)).contains(client_id)
     });

@@ -265,7 +265,8 @@ impl Transactions {
 /// Returns the physical offset of the open half message that a resolution names.
 fn find(open: &Open, r: &EndTransaction<'_>) -> Result<u64, ResponseError> {
     if r.commit_log_offset == EndTransaction::BY_ID {
-        let (topic, id) = (&*r.producer_group, r.msg_id.as_deref().unwrap_or(""));
+        let topic = &*r.producer_group;
+        let id = r.msg_id.as_deref().unwrap_or("");
         let is_open = |physical: &u64| open.get(*physical).is_some_and(|half| *half.group == *topic);
         return open.proxied.find(topic, id).find(is_open).ok_or_else(|| {
             let remark =
@@ -333,7 +334,8 @@ impl Halves {
     /// Reads the half messages appended since the last call.
     fn catch_up(&mut self, replica: &Replica) -> io::Result<()> {
         let Some(queue) = replica.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
-        let (end, now_ms) = (queue.next(), replica.store.now_ms());
+        let end = queue.next();
+        let now_ms = replica.store.now_ms();
         if has_jumped(std::mem::replace(&mut self.clock_ms, now_ms), now_ms) {
             self.open.correct_times(now_ms);
         }
@@ -344,7 +346,8 @@ impl Halves {
             // Usually the same group as the previous record, so reuse the allocation.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
             last = Some(group.clone());
-            let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
+            let offset = record.queue_offset as u64;
+            let stored_at = record.store_timestamp;
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
             let holder =
                 self.open.holder_of(properties::get(record.properties, names::REAL_TOPIC).unwrap_or(""));

@@ -27,8 +27,10 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
     // An op record resolves only the copy that it lists, because those from an interrupted takeover look like Java's.
     // So a transaction whose rollback referred to an older copy is checked again.
     let listed = listed_since(store, first)?;
-    let (mut delivered, mut newest, mut obsolete, mut open) =
-        (Delivered::new(store), HashMap::new(), Vec::new(), HashSet::new());
+    let mut delivered = Delivered::new(store);
+    let mut newest = HashMap::new();
+    let mut obsolete = Vec::new();
+    let mut open = HashSet::new();
     each_record(store, &queue, from..queue.next(), |half| {
         let offset = half.queue_offset as u64;
         let older = Fingerprint::with_target(half).and_then(|transaction| newest.insert(transaction, offset));

@@ -43,7 +43,8 @@ pub fn heartbeat(controller: &Controller, peer: &Peer, heartbeat: Heartbeat) -> 
 
 /// Handles a master's request to change the sync state set.
 pub async fn alter_set(controller: Arc<Controller>, request: AlterSyncStateSet) -> ReplyResult {
-    let (from, set) = (request.from.clone(), request.set.clone());
+    let from = request.from.clone();
+    let set = request.set.clone();
     let min_in_sync = with_sender(&controller, &from, |_, view| view.policy.min_in_sync)?;
     match controller.node.propose(Command::AlterSet { request, min_in_sync }).await {
         Ok(_) => info!(group = from.group, ?set, "sync state set committed"),

@@ -49,7 +49,8 @@ pub fn replica_info(controller: &Controller, request: &GetReplicaInfo<'_>) -> Re
 /// Handles `getSyncStateSet`. Unknown groups are omitted. As a Gantry extension, an empty list requests all groups.
 pub fn sync_state_data(controller: &Controller, body: &[u8]) -> ReplyResult {
     controller.check_leader()?;
-    let (request, mut replicas_info_table) = (json::from_slice::<Vec<String>>(body)?, BTreeMap::new());
+    let request = json::from_slice::<Vec<String>>(body)?;
+    let mut replicas_info_table = BTreeMap::new();
     for name in
         controller.node.state().groups.keys().filter(|name| request.is_empty() || request.contains(name))
     {
@@ -164,7 +165,8 @@ pub fn check_unmanaged(controller: &Controller) -> Result<(), ResponseError> {
 }
 
 fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
-    let (group, master) = (view.group, master_info(view.group));
+    let group = view.group;
+    let master = master_info(view.group);
     let replicas_where = |in_sync| {
         let members = group.members.iter().filter(|(id, _)| group.state.set.contains(id) == in_sync);
         let replicas = members.map(|(id, member)| Replica {

@@ -84,7 +84,8 @@ impl Disk {
         let group_id: Option<RaftGroupId> = get(&write.open_table(META)?, "lineage")?;
         write.commit()?;
         File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()?;
-        let (file, group_id) = (file.to_owned(), group_id.map_or_else(OnceLock::new, OnceLock::from));
+        let file = file.to_owned();
+        let group_id = group_id.map_or_else(OnceLock::new, OnceLock::from);
         Ok(Arc::new(Disk { database, file, node_id, group_id, awaits_snapshot: watch::Sender::new(false) }))
     }
 

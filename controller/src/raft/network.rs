@@ -98,7 +98,8 @@ impl Network {
     /// Queries all addresses concurrently for the node that runs there.
     pub async fn introductions(&self, addresses: &[String]) -> Vec<(String, io::Result<Introduction>)> {
         let query = |address: &String| {
-            let (network, address) = (self.clone(), address.clone());
+            let network = self.clone();
+            let address = address.clone();
             async move {
                 let response = network.call(&address, None, Call::Introduce).await;
                 if let Ok(Introduction { id, .. }) = &response {
@@ -116,7 +117,8 @@ impl Network {
         to: Option<NodeId>,
         call: Call,
     ) -> io::Result<T> {
-        let (cluster, to) = (self.settings.config.cluster.clone(), to.zip(self.disk.group_id().cloned()));
+        let cluster = self.settings.config.cluster.clone();
+        let to = to.zip(self.disk.group_id().cloned());
         let body = serde_json::to_vec(&Envelope { cluster, to, call })?;
         let connection = self.connections.lock().entry(address.to_owned()).or_default().clone();
         // Runs in its own task because openraft cancels the call after one heartbeat interval. That is too short to
@@ -207,7 +209,8 @@ impl RaftNetwork<Types> for PeerClient {
         _: RPCOption,
     ) -> RpcResult<AppendEntriesResponse<NodeId>> {
         let sent = (request.vote.leader_id.term, Instant::now());
-        let (term, previous) = (sent.0, request.prev_log_id);
+        let term = sent.0;
+        let previous = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let response: RpcResult<_> = self.call(Call::Append(request)).await;
         match response {
@@ -235,7 +238,8 @@ impl RaftNetwork<Types> for PeerClient {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>> {
-        let (vote, last) = (request.vote, request.meta.last_log_id.filter(|_| request.done));
+        let vote = request.vote;
+        let last = request.meta.last_log_id.filter(|_| request.done);
         let response: InstallSnapshotResponse<NodeId> = self.call(Call::Snapshot(request)).await?;
         if response.vote == vote {
             self.on_acknowledged(vote.leader_id.term, last);

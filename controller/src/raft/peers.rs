@@ -63,12 +63,14 @@ async fn next_change(node: &Node, warnings: &mut BTreeSet<String>) -> Option<Cha
 /// Returns the node id at each listed address, or nothing if every address already has a caught-up member. Warns once
 /// about each controller that cannot join.
 async fn discover(node: &Node, warnings: &mut BTreeSet<String>) -> BTreeMap<String, NodeId> {
-    let (peers, live) = (node.peers(), node.settings.live());
+    let peers = node.peers();
+    let live = node.settings.live();
     let all_respond = live.peers.iter().all(|address| {
         let there: Vec<_> = peers.iter().filter(|peer| peer.address == *address).collect();
         matches!(there[..], [only] if only.caught_up)
     });
-    let (mut found, before) = (BTreeMap::new(), std::mem::take(warnings));
+    let mut found = BTreeMap::new();
+    let before = std::mem::take(warnings);
     if all_respond {
         return found;
     }

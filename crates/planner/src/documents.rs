@@ -144,7 +144,8 @@ struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     fn new(input: &'a PlanInput, document: &'a Document, now: Timestamp) -> Self {
-        let (entity, outcome) = (document.entity(), Outcome::new(document));
+        let entity = document.entity();
+        let outcome = Outcome::new(document);
         Comparison { input, document, entity, now, calls: Vec::new(), differences: Vec::new(), outcome }
     }
 

@@ -176,7 +176,8 @@ impl Kubernetes {
                 self.objects.remove(&ObjectRef::new(Kind::StatefulSet, name));
             }
             Action::PushConfig { pod, properties, .. } => {
-                let (pod, properties) = (pod.clone(), properties.clone());
+                let pod = pod.clone();
+                let properties = properties.clone();
                 return StepResult::Call(MemberCall::Push { pod, properties });
             }
             Action::CopyMetadata { from, to } => {
@@ -336,7 +337,8 @@ impl Kubernetes {
     }
 
     fn create_pod(&mut self, name: String, workload: &Value, changes: &mut WorkloadChanges) {
-        let (uid, resource_version) = (self.next_id(), self.next_id());
+        let uid = self.next_id();
+        let resource_version = self.next_id();
         let pod = ObservedPod { uid, resource_version, ..ObservedPod::of_template(workload, &name) };
         self.pods.insert(name.clone(), pod);
         changes.pods.push(name);

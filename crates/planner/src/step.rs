@@ -176,7 +176,8 @@ impl Waiting {
 
 impl Action {
     pub(crate) fn delete_pod(pod: &ObservedPod) -> Action {
-        let (uid, resource_version) = (pod.uid.clone(), pod.resource_version.clone());
+        let uid = pod.uid.clone();
+        let resource_version = pod.resource_version.clone();
         Action::DeletePod { pod: pod.name.clone(), uid, resource_version }
     }
 

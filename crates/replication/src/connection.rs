@@ -166,7 +166,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         &mut self,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<Option<Hello>, DisconnectReason> {
-        let (mut bytes, idle_timeout) = ([0; HELLO_LEN], self.master.config.housekeeping);
+        let mut bytes = [0; HELLO_LEN];
+        let idle_timeout = self.master.config.housekeeping;
         let read = tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return Err(DisconnectReason::Stopping),
             read = timeout(idle_timeout, self.reader.read_exact(&mut bytes)) => read,
@@ -237,7 +238,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
     }
 
     fn start(&mut self, report: u64) -> Result<(), DisconnectReason> {
-        let (begin, written) = (self.master.store.begin(), self.master.store.written());
+        let begin = self.master.store.begin();
+        let written = self.master.store.written();
         // A report of 0 means an empty log, so send everything.
         let start = if report == 0 { begin } else { report };
         if start > written {
@@ -313,7 +315,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
     }
 
     fn next_deadline(&self) -> Instant {
-        let (heartbeat, housekeeping) = (self.master.config.heartbeat, self.master.config.housekeeping);
+        let heartbeat = self.master.config.heartbeat;
+        let housekeeping = self.master.config.housekeeping;
         let idle_since = if self.out.is_idle() && self.next.is_some() { self.last_written } else { now() };
         (idle_since + heartbeat).min(self.last_report + housekeeping)
     }

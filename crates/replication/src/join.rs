@@ -46,8 +46,8 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.empty {
         return Join::Continue;
     }
-    let (own_range, master_range) =
-        (format!("{} to {}", own.begin, own.end), format!("{} to {}", master.begin, master.end));
+    let own_range = format!("{} to {}", own.begin, own.end);
+    let master_range = format!("{} to {}", master.begin, master.end);
     if own.end > master.end {
         return Join::Reject {
             why: format!(

@@ -215,7 +215,8 @@ impl SyncSet {
     /// Checks which slaves outside the set have kept up long enough to join. Call several times a second.
     pub fn on_tick(&mut self, now: Instant) {
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
-        let (is_needed, timeout) = (healthy < self.policy.min_in_sync, self.report_timeout());
+        let is_needed = healthy < self.policy.min_in_sync;
+        let timeout = self.report_timeout();
         for (member, slave) in &mut self.slaves {
             let lag = slave.sync.lag(self.own.written, MAX_JOIN_LAG, now);
             // Without an incarnation, the controllers cannot identify the slave's process.
@@ -295,7 +296,8 @@ impl SyncSet {
     }
 
     fn check_quorum(&self, now: Instant) -> Result<(), Stalled> {
-        let (in_sync, min_in_sync) = (self.group.set.len(), self.policy.min_in_sync.max(1));
+        let in_sync = self.group.set.len();
+        let min_in_sync = self.policy.min_in_sync.max(1);
         if in_sync < min_in_sync {
             return Err(Stalled::TooFew { in_sync, min_in_sync });
         }

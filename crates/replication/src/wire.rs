@@ -47,8 +47,8 @@ impl Hello {
     /// Decodes a handshake; `None` if the magic bytes do not match.
     pub fn decode(bytes: &[u8; HELLO_LEN]) -> Option<Hello> {
         let (member, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
-        let (incarnation, epoch) =
-            (u64::from_be_bytes(*rest.first_chunk()?), u64::from_be_bytes(*rest.last_chunk()?));
+        let incarnation = u64::from_be_bytes(*rest.first_chunk()?);
+        let epoch = u64::from_be_bytes(*rest.last_chunk()?);
         Some(Hello { member: u32::from_be_bytes(*member), incarnation, epoch })
     }
 }

@@ -35,8 +35,10 @@ pub struct SegmentReport {
 
 /// Reads every record and every index file of a store that is not open.
 pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
-    let (log, index) = (dir.join("commitlog"), dir.join("index"));
-    let (mut segments, mut problems) = (Vec::new(), Vec::new());
+    let log = dir.join("commitlog");
+    let index = dir.join("index");
+    let mut segments = Vec::new();
+    let mut problems = Vec::new();
     let mut bases = segment::list_bases(disk, &log)?;
     if let [.., active, last] = bases[..]
         && is_spare(disk, &log, active, last)?

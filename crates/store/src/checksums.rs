@@ -323,8 +323,8 @@ impl Checksums {
         let mut entries = vec![[0; ENTRY_LEN]; (blocks.end - blocks.start) as usize];
         let present = self.entries.load(Ordering::Acquire).clamp(blocks.start, blocks.end) - blocks.start;
         if let Some(file) = self.file.as_ref().filter(|_| present > 0) {
-            let (buffer, at) =
-                (entries[..present as usize].as_flattened_mut(), blocks.start * ENTRY_LEN as u64);
+            let buffer = entries[..present as usize].as_flattened_mut();
+            let at = blocks.start * ENTRY_LEN as u64;
             match if wait { file.read_at(buffer, at) } else { file.try_read_at(buffer, at) } {
                 // The scrub rewrites unreadable entries.
                 Err(e) if is_bad_sector(&e) => buffer.fill(0),

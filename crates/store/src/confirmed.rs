@@ -97,7 +97,8 @@ impl Store {
         let confirmed = &self.queues.confirmed;
         // Under this lock, every written record is also indexed.
         let mut tail = self.tail.lock();
-        let (to, end) = (to.min(tail.write), tail.write);
+        let to = to.min(tail.write);
+        let end = tail.write;
         let Some(before) = confirmed.get() else {
             tail.unconfirmed = Some(Unconfirmed::starting_at(end));
             confirmed.0.store(to, Ordering::SeqCst);

@@ -39,7 +39,9 @@ fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [
     const STRIDE: usize = 32;
 
     // No `map` on the arrays: it is not inlined into a function with a target feature.
-    let (count, mut state, mut strides) = (parts[0].len() / 8 / STRIDE, [0; N], [&[][..]; N]);
+    let count = parts[0].len() / 8 / STRIDE;
+    let mut state = [0; N];
+    let mut strides = [&[][..]; N];
     for lane in 0..N {
         state[lane] = u64::from(!crcs[lane]);
         strides[lane] = &parts[lane].as_chunks::<8>().0.as_chunks::<STRIDE>().0[..count];

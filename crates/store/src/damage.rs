@@ -123,7 +123,9 @@ impl Store {
         let _no_truncation = self.maintenance.lock();
         let Ok(segment) = self.segment_of(range.start) else { return Ok(()) };
         let end = range.end.min(segment.end()).min(self.written());
-        let (mut intact, mut rewritten, mut sums) = (Vec::new(), 0, Vec::new());
+        let mut intact = Vec::new();
+        let mut rewritten = 0;
+        let mut sums = Vec::new();
         for at in (range.start..end).step_by(BLOCK as usize) {
             let copy = copy.get((at - range.start) as usize..).unwrap_or_default();
             let Some(block) = self.decide_block(&segment, at, copy)? else { continue };
@@ -163,7 +165,8 @@ impl Store {
 
     /// Returns at most `max` ranges of messages that cannot be read. Blocks on disk I/O.
     pub fn unreadable(&self, max: usize) -> Vec<Unreadable> {
-        let (damaged, has_holes) = (self.damaged(), self.first_hole().is_some());
+        let damaged = self.damaged();
+        let has_holes = self.first_hole().is_some();
         let mut found = Vec::new();
         for queue in self.queues.sorted() {
             let mut offsets = Ranges::default();

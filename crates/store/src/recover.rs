@@ -152,7 +152,8 @@ pub(crate) fn detect_truncation(
 
 /// Returns whether a segment was preallocated and never written.
 fn is_spare(context: &RecoveryContext<'_>, base: u64) -> io::Result<bool> {
-    let (segment, mut head) = (Segment::open(context.disk, context.log, base, Create::No)?, [0; 8]);
+    let segment = Segment::open(context.disk, context.log, base, Create::No)?;
+    let mut head = [0; 8];
     Ok(segment.durable_end()? == base && segment.file.read_at(&mut head, 0).is_ok() && head == [0; 8])
 }
 
@@ -242,7 +243,8 @@ fn lost_segments(
     present: &[u64],
 ) -> io::Result<Vec<u64>> {
     let first = present.iter().min().copied().unwrap_or(0);
-    let (indexed, mut lost) = (index_bases(context)?, Vec::new());
+    let indexed = index_bases(context)?;
+    let mut lost = Vec::new();
     let names = disk::list_if_exists(context.disk, &checksums::dir(context.log))?;
     let checksummed =
         Vec::from_iter(names.iter().filter_map(|name| segment::parse_base(name.strip_suffix(".log")?)));
@@ -406,7 +408,8 @@ fn index_records(
     keys: &ActiveKeys,
     r: &mut Recovered,
 ) -> io::Result<ScanEnd> {
-    let (covered, mut from) = (segment.durable_end()?, durable.start);
+    let covered = segment.durable_end()?;
+    let mut from = durable.start;
     r.unverified = None;
     let end = loop {
         let end = scan(segment, from, |record| {

@@ -40,7 +40,8 @@ impl Store {
     /// The file is not a whole segment that ends where the log begins, or the disk failed.
     pub fn prepend(&self, base: u64, dropped: &BTreeMap<String, u64>, epochs: &[Epoch]) -> io::Result<()> {
         let maintenance = self.maintenance.lock();
-        let (path, begin) = (self.temporary_path(), self.begin());
+        let path = self.temporary_path();
+        let begin = self.begin();
         disk::remove_if_exists(&*self.disk, &checksums::segment_path(&self.log_dir, base))?;
         let older = Segment::from_file(
             &*self.disk,
@@ -51,7 +52,8 @@ impl Store {
         )?;
         let end = scan(&older, base, |_| ())?;
         if older.end() != begin || !end.is_full {
-            let (at, why) = (end.end, end.reason);
+            let at = end.end;
+            let why = end.reason;
             return Err(io::Error::other(format!("segment {base:020} ends at {at} ({why}), not at {begin}")));
         }
         older.file.sync()?;
@@ -69,7 +71,9 @@ impl Store {
         let exists = |path: PathBuf| {
             !self.disk.open(&path, Create::No).is_err_and(|e| e.kind() == io::ErrorKind::NotFound)
         };
-        let (mut missing, mut indexes, mut lacks_checksums) = (Vec::new(), Vec::new(), false);
+        let mut missing = Vec::new();
+        let mut indexes = Vec::new();
+        let mut lacks_checksums = false;
         for segment in &segments {
             let index = self.keys.read().get(&segment.base).cloned();
             if let Some(Keys::Sealed(file)) = index

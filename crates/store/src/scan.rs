@@ -38,7 +38,9 @@ pub(crate) fn scan_until(
     mut each: impl FnMut(&Record<'_>),
 ) -> io::Result<ScanEnd> {
     let ended = |end, is_full, reason| Ok(ScanEnd { end, is_full, reason, damaged: None });
-    let (mut at, mut wanted, mut window) = (from, 0, Vec::new());
+    let mut at = from;
+    let mut wanted = 0;
+    let mut window = Vec::new();
     // Evict data that had to be read from disk, so that the next reads reuse its pages. Allocating new pages can cost
     // more than the scan itself.
     let is_cold = segment.is_cold(from);
@@ -96,7 +98,9 @@ pub(crate) fn skip_damage(
         [MAGIC_V1, MAGIC_V2].iter().any(|magic| head[4..8] == magic.to_be_bytes())
             && head[28..36] == at.to_be_bytes()
     };
-    let (mut damaged, mut window, mut next) = (Vec::new(), Vec::new(), None);
+    let mut damaged = Vec::new();
+    let mut window = Vec::new();
+    let mut next = None;
     let mut start = from;
     while start < until && next.is_none() {
         let end = (start + CHUNK).min(until);

@@ -49,7 +49,8 @@ impl Store {
         if Some(segment.base) != pass.base || pass.truncations != self.truncations.load(Ordering::Acquire) {
             pass.begin(segment.base, self);
         }
-        let (from, end) = (pass.next, segment.end().min(self.flushed_offset()));
+        let from = pass.next;
+        let end = segment.end().min(self.flushed_offset());
         let bytes = if from < end {
             pass.log_eviction.before_read(&*segment.file, from - segment.base, end - segment.base);
             self.scrub_records(&segment, pass, end).inspect_err(|_| {

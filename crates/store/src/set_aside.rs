@@ -99,7 +99,8 @@ impl Store {
     pub fn set_aside(&self, from: u64, kind: Kind) -> io::Result<()> {
         let range = from.max(self.begin())..self.written();
         if !range.is_empty() {
-            let (segments, label) = (self.segments_of(&range), (kind, self.last_store_time()));
+            let segments = self.segments_of(&range);
+            let label = (kind, self.last_store_time());
             let bytes = copy(&*self.disk, &dir(&self.log_dir), &segments, range, label)?;
             self.set_aside_bytes.fetch_add(bytes, Ordering::Relaxed);
         }

@@ -125,7 +125,8 @@ impl Store {
         let all = self.disk.space(&self.log_dir)?;
         let Some(total) = self.config.space_bytes else { return Ok(all) };
         let mut used_bytes = 0;
-        let (checksums, set_aside) = (checksums::dir(&self.log_dir), set_aside::dir(&self.log_dir));
+        let checksums = checksums::dir(&self.log_dir);
+        let set_aside = set_aside::dir(&self.log_dir);
         for dir in [&self.log_dir, &self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
             for name in disk::list_if_exists(&*self.disk, dir)? {
                 // A file that was removed meanwhile counts as empty.

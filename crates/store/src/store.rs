@@ -168,7 +168,8 @@ impl Store {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why).into());
         }
-        let (log_dir, index_dir) = (config.dir.join("commitlog"), config.dir.join("index"));
+        let log_dir = config.dir.join("commitlog");
+        let index_dir = config.dir.join("index");
         disk.create_dir_all(&log_dir)?;
         disk.create_dir_all(&index_dir)?;
         if let Err(e) = disk.create_dir_all(&checksums::dir(&log_dir)) {

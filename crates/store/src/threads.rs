@@ -122,7 +122,8 @@ impl Threads {
             ("store-files", run_files),
             ("store-scrub", run_scrub),
         ] {
-            let (threads, store) = (store.threads.clone(), Arc::downgrade(store));
+            let threads = store.threads.clone();
+            let store = Arc::downgrade(store);
             handles.push(std::thread::Builder::new().name(name.into()).spawn(move || run(&threads, &store))?);
         }
         Ok(())
@@ -196,7 +197,8 @@ impl Threads {
 }
 
 fn run_scrub(threads: &Threads, store: &Weak<Store>) {
-    let (mut step_at, mut tick_at) = (Instant::now(), Instant::now());
+    let mut step_at = Instant::now();
+    let mut tick_at = Instant::now();
     let mut pass: Option<(Scrub, Instant)> = None;
     loop {
         let work = threads.scrub_work(step_at.min(tick_at));
@@ -235,7 +237,8 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
 }
 
 fn run_flush(threads: &Threads, store: &Weak<Store>) {
-    let (mut flushed, mut last) = (0, Instant::now());
+    let mut flushed = 0;
+    let mut last = Instant::now();
     loop {
         let work = threads.flush_work(flushed, last);
         let Some(store) = store.upgrade() else { return };

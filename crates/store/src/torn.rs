@@ -44,7 +44,8 @@ pub(crate) fn discard_torn_tail(
 
 /// Returns the physical offset after the last non-zero byte.
 fn end_of_data(segments: &[Arc<Segment>], from: u64) -> io::Result<u64> {
-    let (mut end, zeros) = (from, vec![0; CHUNK.min(segments[0].size) as usize]);
+    let mut end = from;
+    let zeros = vec![0; CHUNK.min(segments[0].size) as usize];
     for segment in segments {
         let mut at = from.max(segment.base);
         while at < segment.end().min(end.max(segment.base) + MAX_GAP) {

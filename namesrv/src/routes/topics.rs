@@ -87,8 +87,8 @@ impl Routes {
     #[must_use]
     pub fn unit_topics(&self, which: UnitTopics) -> TopicList {
         let wanted = |flags: i32| {
-            let (unit, subscribed) =
-                (flags & topic_sys_flag::UNIT != 0, flags & topic_sys_flag::UNIT_SUB != 0);
+            let unit = flags & topic_sys_flag::UNIT != 0;
+            let subscribed = flags & topic_sys_flag::UNIT_SUB != 0;
             match which {
                 UnitTopics::Unit => unit,
                 UnitTopics::UnitSubscribed => subscribed,

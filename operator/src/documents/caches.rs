@@ -42,7 +42,8 @@ impl Cacheable for CachedDocument {
 
     /// Ignores the status and finalizers, which the operator writes itself.
     fn differs(&self, other: &CachedDocument) -> bool {
-        let (one, other) = (&self.document, &other.document);
+        let one = &self.document;
+        let other = &other.document;
         (one.generation, one.deleting, &one.rotate, &one.problem)
             != (other.generation, other.deleting, &other.rotate, &other.problem)
     }
@@ -50,7 +51,8 @@ impl Cacheable for CachedDocument {
 
 /// Returns the cache key of a document.
 pub fn cache_key(object: &DynamicObject) -> Option<ClusterKey> {
-    let (own, cluster) = (object.metadata.namespace.as_deref()?, &object.data["spec"]["clusterRef"]);
+    let own = object.metadata.namespace.as_deref()?;
+    let cluster = &object.data["spec"]["clusterRef"];
     let cluster = ClusterKey::new(cluster["namespace"].as_str().unwrap_or(own), cluster["name"].as_str()?);
     Some(ClusterKey::new(own, cluster.to_string()))
 }
@@ -97,7 +99,8 @@ impl DocumentCaches {
         let help = "Documents by kind and by the reason of their condition Ready.";
         metrics.gauges("gantry_operator_documents", help, move |emit| {
             for kind in Kind::ALL {
-                let (cache, mut counts) = (caches.of_kind(kind), BTreeMap::<String, u32>::new());
+                let cache = caches.of_kind(kind);
+                let mut counts = BTreeMap::<String, u32>::new();
                 for one in cache.keys().iter().flat_map(|key| cache.list(key).into_values()) {
                     let ready = one.value.document.status.conditions.first();
                     *counts.entry(ready.map_or("Pending", |ready| &ready.reason).to_owned()).or_default() +=

@@ -72,7 +72,8 @@ impl Objects<'_> {
         plan: &Plan,
         common: Option<&CommonMetadata>,
     ) -> Result<(), Failure> {
-        let (claims, owners) = (plan.claims.to_string(), plan.owners.to_string());
+        let claims = plan.claims.to_string();
+        let owners = plan.owners.to_string();
         let owners = if claims.len() + owners.len() <= MAX_RECORD_BYTES { &owners } else { "{}" };
         let owner = json!({ "apiVersion": manifest::API_VERSION, "kind": manifest::KIND, "name": cluster.name, "uid": cluster.uid });
         let mut wanted =
@@ -124,7 +125,8 @@ impl Objects<'_> {
 
     /// Adds or removes the finalizer, and returns the document's resulting resource version.
     pub async fn set_finalizer(&self, cached: &DocumentEntry, present: bool) -> Result<String, Failure> {
-        let (current, version) = (&cached.value, &cached.resource_version);
+        let current = &cached.value;
+        let version = &cached.resource_version;
         if current.has_finalizer() == present {
             return Ok(version.clone());
         }

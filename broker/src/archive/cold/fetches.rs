@@ -133,8 +133,9 @@ where
     T: Clone + Send + Sync + 'static,
     F: Future<Output = archive::Result<T>> + Send + 'static,
 {
-    let (fetches, begin, mut views) =
-        (&catalog.archive.fetches, catalog.store.begin(), catalog.archive.views());
+    let fetches = &catalog.archive.fetches;
+    let begin = catalog.store.begin();
+    let mut views = catalog.archive.views();
     let reader = match views.borrow_and_update().clone() {
         // A slave may begin after the last pack that it knows.
         View::Known { group, state } if state.timeline.packed_end() >= begin => {
@@ -142,7 +143,8 @@ where
         }
         _ => None,
     };
-    let (is_long, is_awaited) = (matches!(kind, Search::Long), !matches!(kind, Search::Background));
+    let is_long = matches!(kind, Search::Long);
+    let is_awaited = !matches!(kind, Search::Background);
     if let Some(reader) = reader.as_ref().filter(|_| is_awaited && !is_long) {
         let cached = pin!(search(Reader { may_fetch: false, ..reader.clone() }));
         if let Poll::Ready(Ok(found)) = cached.poll(&mut Context::from_waker(Waker::noop())) {
@@ -158,8 +160,9 @@ where
             && searches.values().filter(|running| running.is_long).count() >= MAX_LONG_SEARCHES => {}
         None => {
             searches.insert(key.clone(), Running { is_long, result: None });
-            let (fetches, pulls, search) =
-                (fetches.clone(), catalog.suspended_pulls.clone(), reader.map(search));
+            let fetches = fetches.clone();
+            let pulls = catalog.suspended_pulls.clone();
+            let search = reader.map(search);
             let queue = if let Search::Queue(queue) = kind { Some(queue.clone()) } else { None };
             catalog.archive.runtime().spawn(async move {
                 let wake = || {

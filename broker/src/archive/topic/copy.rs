@@ -39,7 +39,8 @@ impl Copied {
 
 /// Stores the messages and the consumer offsets, and leaves the topic closed.
 pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
-    let (topic, target) = (&job.order.topic, &job.order.target);
+    let topic = &job.order.topic;
+    let target = &job.order.target;
     let is_finished = |config: &TopicConfig| !config.attributes.contains_key(RESTORING);
     let past = past::find(broker, job).await?;
     let Some(config) = past.config.clone() else { return Ok(RestoreState::Absent) };
@@ -64,7 +65,8 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
     }
     check_unchanged(broker, &closed)?;
 
-    let (mut queues, mut batch) = (BTreeMap::<i32, Copied>::new(), Batch::default());
+    let mut queues = BTreeMap::<i32, Copied>::new();
+    let mut batch = Batch::default();
     let mut on_record = |record: &Record<'_>| {
         let id = record.queue_id as u32;
         let copied = match queues.entry(record.queue_id) {

@@ -98,7 +98,8 @@ async fn await_upload(broker: &Broker, end: u64) -> Result<State, Failure> {
 }
 
 async fn read(broker: &Broker, job: &Job, group: &Group, target: Target<'_>) -> Result<Past, Failure> {
-    let (Target { timeline, end, snapshot }, topic) = (target, &job.order.topic);
+    let Target { timeline, end, snapshot } = target;
+    let topic = &job.order.topic;
     let mut tables = Tables::read(group, snapshot).await?;
     let used = tables.next_offsets.iter().filter(|(name, ..)| name == topic).map(|(_, id, _)| id + 1);
     let mut past = Past {
@@ -128,7 +129,8 @@ async fn read(broker: &Broker, job: &Job, group: &Group, target: Target<'_>) -> 
 impl Past {
     /// Passes the messages that consumers could read then to `each`. From packs, it downloads only the topic's own.
     pub async fn messages(&self, broker: &Broker, job: &Job, each: &mut Each<'_>) -> Result<(), Failure> {
-        let (topic, (group, state)) = (&job.order.topic, view(broker)?);
+        let topic = &job.order.topic;
+        let (group, state) = view(broker)?;
         let mut timeline =
             state.timelines().find(|known| known.id == self.timeline).ok_or_else(expired)?.clone();
         let on_disk = timeline.extents.iter().find(|extent| extent.to > self.log.start);
@@ -136,12 +138,13 @@ impl Past {
         let from_ms = on_disk.map_or(retained_ms, |first| first.first_ms.min(retained_ms));
         // The reader takes the queues as they are at the end of its last pack.
         timeline.extents.retain(|extent| extent.pack.is_some() && extent.to <= self.log.end);
-        let (first, packed) = (timeline.begin(), timeline.extents.last().map_or(0, |last| last.to));
+        let first = timeline.begin();
+        let packed = timeline.extents.last().map_or(0, |last| last.to);
         let deleted_at = self.dropped_at.unwrap_or(0);
         // After a gap, the packs may be of a topic that was deleted since.
         if packed >= self.log.start && packed > deleted_at {
-            let (state, cache) =
-                (State { timeline, ..State::default() }, Cache::new(CACHE_BYTES, READ_AHEAD));
+            let state = State { timeline, ..State::default() };
+            let cache = Cache::new(CACHE_BYTES, READ_AHEAD);
             let reader = Reader { group, state: Arc::new(state), cache: Arc::new(cache), may_fetch: true };
             let scope = Scope { topic: topic.as_str().into(), from_ms, deleted_at };
             self.read_packs(job, (&reader, &scope), first..packed, each).await?;
@@ -162,7 +165,8 @@ impl Past {
         let (before, queues) = (job.progress.lock().read_bytes, u64::from(self.queues));
         job.progress.lock().total_bytes = before + range.end - range.start;
         for queue in 0..self.queues {
-            let (mut offset, mut blocks) = (0, 0);
+            let mut offset = 0;
+            let mut blocks = 0;
             while let Some(records) = reader.records(scope, queue, offset).await? {
                 let mut done = u64::from(queue) * (range.end - range.start);
                 let mut reached = range.start;
@@ -224,7 +228,8 @@ async fn scan(
         let (group, state) = view(broker)?;
         let timeline = state.timelines().find(|known| known.id == timeline).ok_or_else(expired)?;
         let extent = timeline.extents.get(timeline.extents.partition_point(|extent| extent.to <= at));
-        let (to, mut failure) = (extent.map_or(range.end, |extent| extent.to.min(range.end)), None);
+        let to = extent.map_or(range.end, |extent| extent.to.min(range.end));
+        let mut failure = None;
         let mut sink = |_, bytes: &[u8]| {
             job.progress.lock().read_bytes += bytes.len() as u64;
             failure = chunk::items(bytes).filter_map(|(_, record)| record).try_for_each(|r| each(&r)).err();

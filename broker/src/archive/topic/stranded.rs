@@ -26,10 +26,12 @@ const MAX_PENDING_IDS: usize = 100;
 
 /// Sends the messages, and counts those that it does not send.
 pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
-    let (topic, group) = (&job.order.topic, view(broker)?.0);
+    let topic = &job.order.topic;
+    let group = view(broker)?.0;
     let objects = stranded::list(&group).await?;
     job.progress.lock().total_bytes = objects.iter().map(|object| object.bytes).sum();
-    let (mut seen, mut pending) = (HashSet::new(), Vec::new());
+    let mut seen = HashSet::new();
+    let mut pending = Vec::new();
     for object in objects {
         let bytes = group.read_block(&object.name, None).await?;
         for record in chunk::items(&bytes).filter_map(|(_, record)| record) {
@@ -100,7 +102,8 @@ fn send_one(broker: &Broker, job: &Job, record: &Record<'_>) -> Result<(), Failu
     }
     let with_key = own.is_none().then(|| properties::with(record.properties, names::UNIQ_KEY, &derived));
     let properties = with_key.as_deref().unwrap_or(record.properties);
-    let (id, mut batch) = (record.queue_id as u32 % config.write_queue_nums as u32, Batch::default());
+    let id = record.queue_id as u32 % config.write_queue_nums as u32;
+    let mut batch = Batch::default();
     let queue = broker.store.queue_or_create(target, id).ok_or_else(|| append_error(None))?;
     push(&mut batch, queue, &NewRecord { properties, ..restored(broker, record, target, id) });
     job.store(broker, &mut batch)?;

@@ -47,7 +47,8 @@ pub(super) struct Upstream {
 
 impl Upstream {
     pub fn new(replica_state: watch::Receiver<ReplicaState>, options: ClientOptions) -> Upstream {
-        let (connecting, calls) = (JoinSet::new(), JoinSet::new());
+        let connecting = JoinSet::new();
+        let calls = JoinSet::new();
         Upstream {
             replica_state,
             options,
@@ -103,12 +104,14 @@ impl Upstream {
     /// Sends a request. A replaced master may still respond until `grace` after the request arrived, because after a
     /// switchover it forwards the request in turn.
     pub fn forward(&mut self, master: &Client, frame: &OwnedFrame, received_at: Instant, grace: Duration) {
-        let (request, size) = (frame.view(), frame.size());
+        let request = frame.view();
+        let size = frame.size();
         let caller = Caller::of(&request);
         // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
         // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
         let call = master.start_verbatim(caller.code, &request.header.ext, request.body, FORWARD_TIMEOUT);
-        let (mut replica_state, sent_epoch) = (self.replica_state.clone(), self.epoch);
+        let mut replica_state = self.replica_state.clone();
+        let sent_epoch = self.epoch;
         let replaced = async move {
             let _ = replica_state
                 .wait_for(|s| !matches!(s.route, Route::Forward { epoch, .. } if epoch == sent_epoch))

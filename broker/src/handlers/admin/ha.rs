@@ -29,7 +29,8 @@ pub fn epochs(broker: &Broker) -> Result<EpochCache, ResponseError> {
     if broker.failover.is_none() {
         return Err(ResponseError::failed("this request only for controllerMode"));
     }
-    let (epochs, written) = (broker.store.epochs().epochs, broker.store.written());
+    let epochs = broker.store.epochs().epochs;
+    let written = broker.store.written();
     let ends = epochs.iter().skip(1).map(|next| next.begin).chain([written]);
     let entries = epochs.iter().zip(ends).map(|(epoch, end)| EpochEntry {
         end_offset: end as i64,

@@ -41,7 +41,8 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     let list = r.topic_list.as_deref().map(named).filter(|list| !list.is_empty());
     let one = || r.topic.as_deref().filter(|topic| !topic.is_empty()).map(|topic| vec![topic.to_owned()]);
     let topics = list.or_else(one).unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
-    let (mut stats, mut listed) = (ConsumeStats::default(), 0);
+    let mut stats = ConsumeStats::default();
+    let mut listed = 0;
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
         listed += i64::from(config.read_queue_nums);
@@ -158,7 +159,8 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
 /// Resets a group's offsets in a topic to a timestamp, or one queue to an offset, even while consumers are running.
 /// Returns the new offsets.
 pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, ResponseError> {
-    let (group, topic) = (&*r.group, &*r.topic);
+    let group = &*r.group;
+    let topic = &*r.topic;
     if !broker.role.is_master() {
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
@@ -192,7 +194,8 @@ fn target_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> R
     let Some(offset) = r.offset.filter(|offset| *offset != -1) else { return offset_at(broker, r, queue_id) };
     let bound = QueueBound { topic: r.topic.clone(), queue_id };
     let (min, max) = broker.store.queue(&r.topic, queue_id as u32).map_or((0, 0), |queue| queue.bounds());
-    let (min, max) = (min as i64, max as i64);
+    let min = min as i64;
+    let max = max as i64;
     // One past the maximum offset is accepted, as in Java.
     let min = if (min..=max + 1).contains(&offset) { min } else { queue_offset::min(broker, &bound)?.offset };
     if !(min..=max + 1).contains(&offset) {
@@ -214,7 +217,8 @@ fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Resul
 
 /// Copies one group's offsets to another, for one topic or for all that it has consumed.
 pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseError> {
-    let (from, to) = (&*r.src_group, &*r.dest_group);
+    let from = &*r.src_group;
+    let to = &*r.dest_group;
     if !broker.role.is_master() {
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }

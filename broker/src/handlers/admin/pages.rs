@@ -20,7 +20,8 @@ pub fn page<T: JsonBody>(entries: &[Arc<T>], from: Option<i32>) -> &[Arc<T>] {
 }
 
 fn decide_length(sizes: impl ExactSizeIterator<Item = usize>) -> usize {
-    let (left, mut bytes) = (sizes.len(), 0);
+    let left = sizes.len();
+    let mut bytes = 0;
     let fitting = sizes.take_while(|size| {
         bytes += size;
         bytes <= PAGE_BYTES

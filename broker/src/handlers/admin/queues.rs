@@ -76,7 +76,8 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
 
 /// Reads confirmed entries only. Blocks on disk I/O.
 fn read(queue: &Queue, from: i64, count: u64) -> Result<Vec<Entry>, ResponseError> {
-    let ((min, max), mut entries) = (queue.bounds(), Vec::new());
+    let (min, max) = queue.bounds();
+    let mut entries = Vec::new();
     if let Some(from) = u64::try_from(from).ok().filter(|from| (min..max).contains(from)) {
         queue
             .entries(from, count.min(max - from) as usize, true, &mut entries)

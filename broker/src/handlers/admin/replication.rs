@@ -58,7 +58,8 @@ pub fn exchange_ha_info(
         response.broker_name = Some(broker.config.name.clone().into());
         // Read the log's end first: the slave skips the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
-        let (dropped, tables_damaged) = (broker.store.dropped(), !broker.repairs.damaged_tables().is_empty());
+        let dropped = broker.store.dropped();
+        let tables_damaged = !broker.repairs.damaged_tables().is_empty();
         let claim = broker.archive.record().token();
         return Ok(Some((response, Some(JoinReply { dropped, elected, tables_damaged, claim }))));
     }
@@ -88,7 +89,8 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, ResponseError>
 /// Describes the log of an elected master. `None` unless this broker stayed the master throughout the call.
 fn elected_log(broker: &Broker) -> Option<ElectedLog> {
     let master_epoch = || broker.role.master().confirmer()?.with(|set, _| set.epoch());
-    let (epoch, store) = (master_epoch()?, &broker.store);
+    let epoch = master_epoch()?;
+    let store = &broker.store;
     let starts = store.starts();
     let epochs = store.epochs().epochs.iter().map(|epoch| (epoch.epoch, epoch.begin)).collect();
     let log =

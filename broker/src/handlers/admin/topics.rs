@@ -47,7 +47,8 @@ pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
 
 /// Creates or updates several topics. All are validated before any is stored.
 pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseError> {
-    let (mut list, mut bytes) = (list.topic_config_list, 0);
+    let mut list = list.topic_config_list;
+    let mut bytes = 0;
     for topic in &mut list {
         let old = stored_attributes(broker, &topic.topic_name);
         topic.attributes = attributes::TOPIC.apply_map(old, &topic.attributes)?;
@@ -137,7 +138,8 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
     for id in 0..queues_in_use(&topic) {
         let mut offset = TopicOffset::default();
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
-            let (min, max) = (cold::first_offset_or_lower(broker, &queue), queue.next());
+            let min = cold::first_offset_or_lower(broker, &queue);
+            let max = queue.next();
             (offset.min_offset, offset.max_offset) = (min as i64, max as i64);
             let last = blocking(|| queue.last_entry(true)).map_err(ResponseError::failed)?;
             offset.last_update_timestamp =

@@ -74,7 +74,8 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
         if !configured.contains(&username) {
             return broker.users.get(&username).map(|user| user.info(&keys));
         }
-        let (user_type, user_status) = (Some(SUPER.to_owned()), Some(ENABLE.to_owned()));
+        let user_type = Some(SUPER.to_owned());
+        let user_status = Some(ENABLE.to_owned());
         Some(UserInfo { username, user_type, user_status, ..UserInfo::default() })
     };
     // Not for the inner user, as which proxies, gateways and the operator poll users.
@@ -84,7 +85,8 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
             && account.privilege != Privilege::Inner
             && passwords > 0
         {
-            let (request, resource) = (frame.code().name(), acl::subject(name));
+            let request = frame.code().name();
+            let resource = acl::subject(name);
             info!(target: "audit", user = account.name, %from, request, resource, passwords, "passwords read");
         }
     };
@@ -109,7 +111,8 @@ pub fn acl(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
 
 /// Handles LIST_ACL.
 pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
-    let (subject, resource) = (field(frame, "subjectFilter"), field(frame, "resourceFilter"));
+    let subject = field(frame, "subjectFilter");
+    let resource = field(frame, "resourceFilter");
     let all = broker.users.all().into_iter().filter_map(|user| user.acl(&resource));
     list_response(all.filter(|acl| acl.subject.contains(&subject)).collect())
 }

@@ -31,8 +31,10 @@ async fn confirm_flushes(broker: &Broker, confirmer: &Confirmer) {
 }
 
 async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &Confirmer) {
-    let (mut role, mut link) = (broker.role.changes(), broker.role.link().changes());
-    let (mut assignment, mut last_error) = (failover.assignment.subscribe(), failover.last_error.subscribe());
+    let mut role = broker.role.changes();
+    let mut link = broker.role.link().changes();
+    let mut assignment = failover.assignment.subscribe();
+    let mut last_error = failover.last_error.subscribe();
     let mut paused = failover.paused.subscribe();
     let mut proposed = None;
     loop {
@@ -121,7 +123,8 @@ fn master_state(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> ReplicaSt
 }
 
 fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> ReplicaState {
-    let (group, link) = (&latest.group, broker.role.link());
+    let group = &latest.group;
+    let link = broker.role.link();
     let is_lost = broker.role.grant().epoch == group.epoch && link.state().lost;
     let route = match group.master.as_ref().filter(|_| !is_lost) {
         Some(master) => Route::Forward { epoch: group.epoch, address: master.address.clone() },

@@ -89,7 +89,9 @@ impl Reporter {
     }
 
     async fn register(&mut self) -> Result<Arc<Assignment>, ControllerError> {
-        let (config, store, identity) = (&self.broker.config, &self.broker.store, &self.broker.identity);
+        let config = &self.broker.config;
+        let store = &self.broker.store;
+        let identity = &self.broker.identity;
         let register = blocking(|| Register {
             cluster: config.cluster.clone(),
             group: config.name.clone(),
@@ -105,7 +107,8 @@ impl Reporter {
 
     async fn heartbeat(&mut self, from: Sender) -> Result<Arc<Assignment>, ControllerError> {
         let (store, replica_state) = (&self.broker.store, self.failover.replica_state.borrow().clone());
-        let (history, failing) = (history(store), disk_health::fault(&self.broker).is_some());
+        let history = history(store);
+        let failing = disk_health::fault(&self.broker).is_some();
         let is_stopping = *self.failover.retirement.borrow() == Retirement::Done;
         let last_contact = self.broker.role.link().progress().state(Instant::now()).last_contact;
         let caught_up = self.failover.caught_up.load(Ordering::SeqCst);
@@ -177,7 +180,8 @@ impl Reporter {
             Some(known) if is_stale(&known, &response) => return Ok(known),
             Some(known) if known.group == response.group => {}
             _ => {
-                let (group, master) = (&response.group, response.group.master.as_ref().map(|m| m.member));
+                let group = &response.group;
+                let master = response.group.master.as_ref().map(|m| m.member);
                 info!(epoch = group.epoch, master, set = ?group.set, "new assignment from the controllers");
             }
         }
@@ -186,7 +190,8 @@ impl Reporter {
     }
 
     fn apply_assignment(&self, assignment: &Arc<Assignment>, sent: Instant) {
-        let (store, member) = (&self.broker.store, self.failover.member);
+        let store = &self.broker.store;
+        let member = self.failover.member;
         self.failover.assignment.send_replace(Some((assignment.clone(), sent)));
         self.with_set(|set, _| set.on_assignment(assignment, sent));
         let (target_role, grant) = decide_target_role(member, assignment);

@@ -62,7 +62,8 @@ async fn hand_over(broker: &Broker, failover: &Failover) -> bool {
 /// Waits until this member has left the sync state set, the set cannot shrink any further, or the link to the master is
 /// down.
 async fn leave_set(broker: &Broker, failover: &Failover) {
-    let (mut link, mut assignment) = (broker.role.link().changes(), failover.assignment.subscribe());
+    let mut link = broker.role.link().changes();
+    let mut assignment = failover.assignment.subscribe();
     let is_out = assignment.wait_for(|latest| {
         latest.as_ref().is_none_or(|(latest, _)| {
             !latest.group.set.contains(&failover.member)

@@ -22,7 +22,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(30);
 /// Runs alongside the replication stream until the future is dropped.
 pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
     let MasterContext { broker, link, .. } = *master;
-    let (store, size) = (&broker.store, broker.config.segment_bytes);
+    let store = &broker.store;
+    let size = broker.config.segment_bytes;
     loop {
         sleep(CHECK_INTERVAL).await;
         // Require space for one more segment, or retention would delete this one when the next is created.
@@ -48,13 +49,15 @@ async fn copy(master: &MasterContext<'_>, base: u64) -> io::Result<()> {
         .unwrap_or_default();
     let log = master.elected.ok_or_else(|| io::Error::other("it is not the elected master"))?;
     let epochs: Vec<_> = log.epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
-    let (mut at, end) = (base, base + broker.config.segment_bytes);
+    let mut at = base;
+    let end = base + broker.config.segment_bytes;
     while at < end {
         let bytes = repair::fetch(broker, &client, at..end, &epochs).await.map_err(io::Error::other)?;
         if bytes.is_empty() {
             return Err(io::Error::other(format!("it has no verified bytes at {at}")));
         }
-        let (store, from) = (broker.store.clone(), at);
+        let store = broker.store.clone();
+        let from = at;
         at += bytes.len() as u64;
         // Not on this task, which also carries the replication stream.
         spawn_blocking(move || store.write_older(base, from, &bytes)).await??;

@@ -63,7 +63,8 @@ impl FollowedLog for SlaveLog<'_> {
     }
 
     fn append(&self, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
-        let (mut at, mut rest) = (at, bytes);
+        let mut at = at;
+        let mut rest = bytes;
         while let Some(len) = through_next_change(rest) {
             at = self.append_part(at, &rest[..len])?;
             rest = &rest[len..];
@@ -94,11 +95,13 @@ impl FollowedLog for SlaveLog<'_> {
 
 impl SlaveLog<'_> {
     fn append_part(&self, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
-        let (store, waiting) = (&self.broker.store, &self.broker.suspended_pulls);
+        let store = &self.broker.store;
+        let waiting = &self.broker.suspended_pulls;
         let Some(history) = self.history else {
             return store.append_log(at, bytes, &mut |queue, tags_code| waiting.wake(queue, tags_code));
         };
-        let (mut at, mut rest) = (at, bytes);
+        let mut at = at;
+        let mut rest = bytes;
         while !rest.is_empty() {
             let (epoch, next) = history.epoch_at(at);
             if let Some(epoch) = epoch.filter(|epoch| epoch.epoch > self.recorded_epoch.load(Relaxed)) {
@@ -118,7 +121,8 @@ impl SlaveLog<'_> {
 
 /// Appends records that come from the archive instead of a master.
 pub(crate) fn append_archived(broker: &Broker, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
-    let (link, recorded_epoch) = (broker.role.link(), AtomicU64::new(0));
+    let link = broker.role.link();
+    let recorded_epoch = AtomicU64::new(0);
     SlaveLog { broker, link, master: Kind::Gantry, history: None, recorded_epoch }.append(at, bytes)
 }
 

@@ -45,8 +45,11 @@ pub(super) async fn poll_loop(
         ticks
     };
     let tables = if joined.kind == Kind::Java { JAVA_TABLE_SYNC_INTERVAL } else { TABLE_SYNC_INTERVAL };
-    let (mut probes, mut tables, mut pushes) = (every(PROBE_INTERVAL), every(tables), every(PUSH_INTERVAL));
-    let (mut positions, mut java) = (every(PROBE_INTERVAL), JavaMaster::default());
+    let mut probes = every(PROBE_INTERVAL);
+    let mut tables = every(tables);
+    let mut pushes = every(PUSH_INTERVAL);
+    let mut positions = every(PROBE_INTERVAL);
+    let mut java = JavaMaster::default();
     let mut last_error = None;
     loop {
         if in_sync {
@@ -151,7 +154,8 @@ async fn checked_log_bounds(broker: &Broker, client: &Client) -> Result<LogBound
     let own = broker.store.written();
     let bounds = replica::log_bounds(client).await?;
     if bounds.end < own {
-        let (addr, end) = (client.addr(), bounds.end);
+        let addr = client.addr();
+        let end = bounds.end;
         let reason = format!("the log of the master at {addr} ends at {end}, and {own} bytes of it are here");
         return Err(PollError::MasterChanged(JoinError::Rejected { kind: "shorter log", reason }));
     }
@@ -170,7 +174,8 @@ struct Lag<'a> {
 
 impl<'a> Lag<'a> {
     fn new(broker: &'a Broker, link: &'a SlaveLink, joined: &Joined) -> Lag<'a> {
-        let (own, now) = (broker.store.written(), Instant::now());
+        let own = broker.store.written();
+        let now = Instant::now();
         Lag {
             broker,
             link,

@@ -40,7 +40,8 @@ pub(super) async fn rejoin(
         _ => JoinError::NotMaster,
     })?;
     let epochs = log.epochs.iter().map(|&(epoch, begin)| Epoch { epoch, begin }).collect();
-    let (own, master) = (history(store), History { begin: log.begin, end: log.end, epochs });
+    let own = history(store);
+    let master = History { begin: log.begin, end: log.end, epochs };
     let common = own.common_end(&master);
     // What the master has deleted by retention is not lost.
     let kind = if common.max(master.begin) < store.ever_confirmed() { Kind::Lost } else { Kind::Tail };
@@ -94,7 +95,8 @@ async fn unverified_difference(
     end: u64,
 ) -> Result<Option<u64>, JoinError> {
     let Some(from) = broker.store.opened().unverified.filter(|_| link.joins() == 0) else { return Ok(None) };
-    let (mut at, end) = (from, end.min(broker.store.opened().end));
+    let mut at = from;
+    let end = end.min(broker.store.opened().end);
     while at < end {
         let remote = match repair::fetch(broker, client, at..end, &own.epochs).await {
             // The master runs an older release that lacks this request.
@@ -124,7 +126,8 @@ pub(crate) fn truncate_log(
     kind: Kind,
 ) -> io::Result<()> {
     let store = &broker.store;
-    let (to, written) = (store.intact_end(to)?, store.written());
+    let to = store.intact_end(to)?;
+    let written = store.written();
     let loses_more = undone_from.is_some() || store.first_hole().is_some() || kind == Kind::Lost;
     if loses_more || link.applied.is_in_tables(to) || apply::changes_tables_from(broker, to) {
         link.applied.set_current(false);

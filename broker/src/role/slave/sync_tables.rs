@@ -221,7 +221,8 @@ async fn sync_users(
 /// Returns the users of a Java master. `None` if it does not support users, or if there is no key here to seal their
 /// passwords.
 async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<StoredUser>>, RequestError> {
-    let (keys, configured) = (broker.access.keys(), broker.access.authorizer.configured());
+    let keys = broker.access.keys();
+    let configured = broker.access.authorizer.configured();
     if keys.is_empty() {
         return Ok(None);
     }

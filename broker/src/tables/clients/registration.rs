@@ -50,7 +50,8 @@ impl Inner {
         without_sub: bool,
         mut member: Member,
     ) -> Result<(bool, bool), ResponseError> {
-        let (name, sent) = (&data.group_name, &data.subscription_data_set);
+        let name = &data.group_name;
+        let sent = &data.subscription_data_set;
         let known = self.consumers.get_mut(name).and_then(|group| group.members.get_mut(&connection));
         if without_sub {
             let Some(known) = known else { return Ok((false, true)) };

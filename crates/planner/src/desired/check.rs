@@ -29,7 +29,8 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
 }
 
 fn version_jump(desired: &Desired) -> Option<Waiting> {
-    let (from, to) = (desired.observed.cluster.status.version.as_ref()?, &desired.effective.version);
+    let from = desired.observed.cluster.status.version.as_ref()?;
+    let to = &desired.effective.version;
     let text = format!(
         "spec.version: \"{to}\" cannot follow {from}, which runs: {ALLOWED_JUMPS}; set it to one that is near"
     );

@@ -160,7 +160,9 @@ fn admit_one(
     document: &Document,
     manager: Option<&Document>,
 ) -> Result<(), Rejection> {
-    let (entity, namespace, cluster) = (document.entity(), &document.namespace, &input.cluster);
+    let entity = document.entity();
+    let namespace = &document.namespace;
+    let cluster = &input.cluster;
     let is_foreign = input.is_foreign(document);
     if is_foreign && !cluster.allowed.contains(namespace) {
         let why = format!(

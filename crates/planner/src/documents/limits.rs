@@ -30,7 +30,8 @@ impl<'a> Usage<'a> {
 
     /// Counts what a document adds to its namespace, unless that exceeds a limit.
     pub(super) fn reserve(&mut self, document: &'a Document) -> Result<(), Rejection> {
-        let (input, entity) = (self.input, document.entity());
+        let input = self.input;
+        let entity = document.entity();
         if !input.is_foreign(document)
             || !document.is_managed()
             || document.deleting

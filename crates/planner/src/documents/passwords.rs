@@ -34,7 +34,8 @@ pub(super) fn decide(
     spec: &documents::Password,
     generate_password: &mut dyn FnMut(usize) -> String,
 ) -> Option<Password> {
-    let (document, now) = (comparison.document, comparison.now);
+    let document = comparison.document;
+    let now = comparison.now;
     if !document.is_managed() {
         return None;
     }

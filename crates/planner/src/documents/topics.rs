@@ -16,7 +16,8 @@ use crate::observed::GroupState;
 const MAX_ARRIVAL_DELAY: Duration = Duration::from_secs(3 * 3600);
 
 pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
-    let (input, name) = (comparison.input, comparison.entity.name.clone());
+    let input = comparison.input;
+    let name = comparison.entity.name.clone();
     let message_type = format!("{:?}", spec.message_type).to_uppercase();
     let mut types =
         input.reachable_masters().filter_map(|(_, tables)| tables.topics.get(&name)?.message_type.as_ref());
@@ -39,7 +40,8 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
     for (master, tables) in
         input.reachable_masters().filter(|(master, _)| master.state != GroupState::Joining)
     {
-        let (observed, placed) = (tables.topics.get(&name), is_placed(spec, master));
+        let observed = tables.topics.get(&name);
+        let placed = is_placed(spec, master);
         if observed.is_none() && !(placed && master.state == GroupState::Active) {
             continue;
         }
@@ -97,7 +99,8 @@ fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
 
 /// Returns whether surplus queues can be removed. If not, reports the drain in the outcome.
 fn may_shrink(comparison: &mut Comparison<'_>, spec: &TopicSpec) -> bool {
-    let (input, retained) = (comparison.input, spec.read_queues);
+    let input = comparison.input;
+    let retained = spec.read_queues;
     let observed: Vec<&Topic> = input
         .reachable_masters()
         .filter_map(|(_, tables)| tables.topics.get(&comparison.entity.name))

@@ -14,7 +14,8 @@ pub(super) fn compare(
     claims: &Claims,
     generate_password: &mut dyn FnMut(usize) -> String,
 ) {
-    let (input, document) = (comparison.input, comparison.document);
+    let input = comparison.input;
+    let document = comparison.document;
     if document.deleting {
         passwords::delete_secret(comparison);
         return comparison.delete();

@@ -9,8 +9,10 @@ use manifest::units::format_duration;
 
 /// Describes each consequence of an edit that an administrator should approve.
 pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
-    let (old_spec, new_spec) = (&before.cluster().spec, &after.cluster().spec);
-    let (old, new) = (old_spec.archive.as_ref(), new_spec.archive.as_ref());
+    let old_spec = &before.cluster().spec;
+    let new_spec = &after.cluster().spec;
+    let old = old_spec.archive.as_ref();
+    let new = new_spec.archive.as_ref();
     let mut found = Vec::from_iter(new.and_then(|new| stops_writes(old, new)));
     found.extend(
         new.and_then(Archive::max_lag)
@@ -40,7 +42,8 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
     } else if old.location.encryption.is_some() != new.location.encryption.is_some() {
         found.push("spec.archive.encryption cannot be added to or removed from an existing archive: archiving stops until it has a new url".to_owned());
     }
-    let (old_retention, new_retention) = (retention(before, old), retention(after, new));
+    let old_retention = retention(before, old);
+    let new_retention = retention(after, new);
     if new_retention < old_retention {
         found.push(format!(
             "retention falls from {} to {}: consumers cannot read older messages, unless their topic has its own",

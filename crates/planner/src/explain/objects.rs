@@ -274,7 +274,8 @@ const POD_REJECTIONS: [(&str, &str, &str); 4] = [
 fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
     let name = set.pointer("/metadata/name")?.as_str()?;
     let number = |path: &str| set.pointer(path).and_then(Value::as_u64).unwrap_or(0);
-    let (wanted, existing) = (number("/spec/replicas"), number("/status/replicas"));
+    let wanted = number("/spec/replicas");
+    let existing = number("/status/replicas");
     if existing >= wanted {
         return None;
     }

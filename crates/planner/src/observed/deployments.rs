@@ -54,7 +54,8 @@ impl ObservedDeployment<'_> {
         if self.number("/status/observedGeneration") < self.number("/metadata/generation") {
             return Some(format!("Kubernetes has not yet acted on the change to Deployment {}", self.name));
         }
-        let (updated, all) = (self.number("/status/updatedReplicas"), self.number("/status/replicas"));
+        let updated = self.number("/status/updatedReplicas");
+        let all = self.number("/status/replicas");
         (updated < all).then(|| format!("{updated} of {all} pods of Deployment {} are up to date", self.name))
     }
 

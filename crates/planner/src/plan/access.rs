@@ -95,8 +95,8 @@ fn contents(
     entries.extend(users::super_user(desired, &mut next, decision));
     let tls = desired.spec().tls.as_ref();
     let server_origin = tls.and_then(|tls| issuers::server_origin(desired, topology, tls, decision));
-    let (settled, all_mount) =
-        (delivery::is_settled(desired, before), delivery::without_mount(desired).is_none());
+    let settled = delivery::is_settled(desired, before);
+    let all_mount = delivery::without_mount(desired).is_none();
     let wanted = modes::wanted(desired.spec());
     let needs_members = wanted.internal.max(before.modes.internal) != TlsMode::Disabled;
     let member_origin = needs_members.then(|| issuers::member_origin(desired, decision)).flatten();

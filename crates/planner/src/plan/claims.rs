@@ -41,7 +41,8 @@ pub(super) fn recreate_unbound(group: &ObservedGroup, volumes: &volumes::Volumes
     for claim in group.claims.values().filter(|claim| volumes.recreate_claims.contains(&claim.name)) {
         let reason =
             format!("volume claim {} never had a volume; it is recreated to match the manifest", claim.name);
-        let (name, uid) = (claim.name.clone(), claim.uid.clone());
+        let name = claim.name.clone();
+        let uid = claim.uid.clone();
         let resource_version = Some(claim.resource_version.clone());
         outcome
             .steps

@@ -22,7 +22,8 @@ pub(super) fn topology(
 ) -> Option<ControllerTopology> {
     let (effective, spec) =
         desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect())?;
-    let (wanted, all) = (effective.replicas, &members.controllers);
+    let wanted = effective.replicas;
+    let all = &members.controllers;
     // After a stop, every controller that has a volume may still be needed for a quorum.
     let stored = all.claims.iter().filter(|(_, claim)| !claim.deleting).map(|(ordinal, _)| ordinal + 1).max();
     let current = match all.workload.replicas() {
@@ -106,7 +107,8 @@ fn raft_group_is_first(desired: &Desired, count: u32) -> bool {
 /// Deletes the PVC of a controller that has left the Raft group. It cannot be reused, because a later controller joins
 /// as a new member.
 pub(super) fn remove_claim(desired: &Desired, members: &ObservedMembers) -> Option<Step> {
-    let (wanted, all) = (desired.effective.controllers.as_ref()?.replicas, &members.controllers);
+    let wanted = desired.effective.controllers.as_ref()?.replicas;
+    let all = &members.controllers;
     let have_left = all.workload.replicas() == wanted
         && all.workload.highest() <= wanted
         && raft_group_is_first(desired, wanted);

@@ -59,7 +59,8 @@ pub(super) fn decide_rollout(
         .iter()
         .map(|group| json!(hash_of_template(&resources::brokers::template(desired, group.index))))
         .collect();
-    let (total, outdated) = (members().count(), members().filter(|member| member.outdated.is_some()).count());
+    let total = members().count();
+    let outdated = members().filter(|member| member.outdated.is_some()).count();
     outcome.rollout.id = hash8(&json!(templates));
     outcome.rollout.total += total;
     outcome.rollout.outdated += outdated;
@@ -310,7 +311,8 @@ pub(super) fn restart(
         outcome.waiting.push(Waiting::blocked("VolumeLost", message));
         return None;
     }
-    let (index, ordinal) = (restart.group, restart.ordinal);
+    let index = restart.group;
+    let ordinal = restart.ordinal;
     let pod = group.workload.pods.get(&ordinal)?;
     let redirects =
         desired.is_controller_mode(index) && !group.follows && group.master() != GroupMaster::Member(ordinal);

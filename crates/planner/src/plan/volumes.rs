@@ -172,7 +172,8 @@ pub(crate) fn check_change(
         let text = conflict("storageClassName", &current.storage_class, &wanted.storage_class)?;
         return Some(("InvalidSpec", text));
     }
-    let (before, size) = (bytes(current.size.as_deref())?, bytes(wanted.size.as_deref())?);
+    let before = bytes(current.size.as_deref())?;
+    let size = bytes(wanted.size.as_deref())?;
     let blocks = |claim: &&ObservedPvc| {
         bytes(Some(&claim.requested)).is_some_and(|requested| requested > size) && !can_lower(claim, size)
     };

@@ -83,7 +83,8 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Option<Object> {
     if !tls.alternative_names.is_empty() || request.internal_names != InternalNames::All {
         annotations[NAME_SETTINGS] = json!(hash8(&json!([tls.alternative_names, request.internal_names])));
     }
-    let (wanted, requested) = (names(desired, topology), requested_hosts(desired, &name, &annotations));
+    let wanted = names(desired, topology);
+    let requested = requested_hosts(desired, &name, &annotations);
     // A node's address is unknown while its pod restarts. Keep the old hosts to avoid reissuing the certificate twice.
     let hosts = if wanted.is_subset(&requested) { requested } else { wanted };
     let (addresses, hosts): (Vec<String>, Vec<String>) =

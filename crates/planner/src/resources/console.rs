@@ -27,7 +27,8 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
         json!({ "name": DOCUMENTS.0, "configMap": { "name": documents, "optional": true } }),
         access_files::console_volume(desired, header.is_some()),
     ];
-    let (mut mounts, mut mounted) = (vec![DOCUMENTS, access_files::MOUNT], Vec::new());
+    let mut mounts = vec![DOCUMENTS, access_files::MOUNT];
+    let mut mounted = Vec::new();
     if desired.spec().acl.is_enforced() {
         args.push("--login=users".to_owned());
         if let Some(header) = header {
@@ -62,8 +63,10 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
 }
 
 fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<String> {
-    let (console, names) = (&desired.spec().console, &desired.names);
-    let (service, namespace) = (names.stateless(spec.role), &names.namespace);
+    let console = &desired.spec().console;
+    let names = &desired.names;
+    let service = names.stateless(spec.role);
+    let namespace = &names.namespace;
     let mut args = ["console", "-n", name_servers].map(str::to_owned).to_vec();
     args.push(format!("--listen=0.0.0.0:{}", PORT.1));
     args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));

@@ -22,7 +22,8 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let (Some(spec), Some(topology)) = (desired.spec().controllers_in_effect(), &topology.controllers) else {
         return Vec::new();
     };
-    let (part, names) = (Part::Controllers, &desired.names);
+    let part = Part::Controllers;
+    let names = &desired.names;
     // Controllers become ready by connecting to each other, so they need DNS names before they are ready.
     let service = headless(&desired.selector(part), vec![port("remoting", CONTROLLER, CONTROLLER)]);
     let claim = claim_template(desired, part, AccessMode::ReadWriteOnce, &topology.volume);

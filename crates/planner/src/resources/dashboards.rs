@@ -17,7 +17,8 @@ pub(super) fn build(desired: &Desired) -> Option<Object> {
     if !desired.spec().monitoring.dashboards.enabled {
         return None;
     }
-    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+    let cluster = &desired.names.cluster;
+    let namespace = &desired.names.namespace;
     // A cluster-wide sidecar puts the files of all namespaces into one directory.
     let file = format!("gantry-{namespace}-{cluster}.json");
     let features = [("_archive_", desired.uses_archive()), ("_mqtt_", desired.spec().gateway.enabled)];

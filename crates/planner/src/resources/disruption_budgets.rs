@@ -50,7 +50,8 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
 /// Whether every group stays writable and redundant without any one of its members. A node drain must then be able to
 /// evict a member of each: with required anti-affinity, an evicted member may have nowhere to run until the drain ends.
 fn every_group_has_a_spare(desired: &Desired, topology: &Topology) -> bool {
-    let (replicas, controllers) = (desired.replicas_per_group(), desired.effective.controllers.as_ref());
+    let replicas = desired.replicas_per_group();
+    let controllers = desired.effective.controllers.as_ref();
     controllers.is_some_and(|controllers| replicas > controllers.min_in_sync_replicas.max(2))
         && topology.groups.keys().all(|group| desired.is_controller_mode(*group))
 }

@@ -75,7 +75,8 @@ pub(super) fn build(
 
 /// Returns the controllers' live settings, which are the same for all of them.
 pub(super) fn controllers(desired: &Desired, topology: &ControllerTopology) -> Object {
-    let (effective, name) = (&desired.effective, desired.names.controllers_live_config());
+    let effective = &desired.effective;
+    let name = desired.names.controllers_live_config();
     let mut settings = effective
         .controllers
         .as_ref()

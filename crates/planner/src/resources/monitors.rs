@@ -66,9 +66,10 @@ const MAX_NORMAL_ELECTIONS: u32 = 6;
 
 /// Returns the alert rules, based on kube-state-metrics and the members' own metrics.
 fn alerts(desired: &Desired) -> Value {
-    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
-    let (name_servers, brokers) =
-        (format!("{cluster}-namesrv-[0-9]+"), format!("{cluster}-broker-[0-9]+-[0-9]+"));
+    let cluster = &desired.names.cluster;
+    let namespace = &desired.names.namespace;
+    let name_servers = format!("{cluster}-namesrv-[0-9]+");
+    let brokers = format!("{cluster}-broker-[0-9]+-[0-9]+");
     let ready = |pods: &str| {
         format!("kube_pod_status_ready{{namespace=\"{namespace}\",pod=~\"{pods}\",condition=\"true\"}}")
     };
@@ -76,7 +77,8 @@ fn alerts(desired: &Desired) -> Value {
         |metric: &str| format!("gantry_broker_{metric}{{namespace=\"{namespace}\",pod=~\"{brokers}\"}}");
     let full = desired.spec().brokers.storage.disk_full_percent;
     let in_5m = |metric: &str| format!("sum by (group) (increase({}[5m]))", of_brokers(metric));
-    let (failed, consumed) = (in_5m("failed_messages_total"), in_5m("consumed_messages_total"));
+    let failed = in_5m("failed_messages_total");
+    let consumed = in_5m("consumed_messages_total");
     let controllers = desired.effective.controllers.as_ref().map(|_| format!("{cluster}-controller-[0-9]+"));
     let members: Vec<&str> =
         [&name_servers, &brokers].into_iter().chain(&controllers).map(String::as_str).collect();
@@ -222,7 +224,8 @@ fn alerts(desired: &Desired) -> Value {
 
 /// Returns the alerts for TLS and access control, if the manifest enables them.
 fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
-    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+    let cluster = &desired.names.cluster;
+    let namespace = &desired.names.namespace;
     let servers = Vec::from_iter(
         SERVERS.into_iter().filter(|role| *role != "gateway" || desired.spec().gateway.enabled),
     );
@@ -314,7 +317,8 @@ fn failover_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>;
 /// Returns the alert for brokers whose epoch is ahead of the controllers'. Their metrics share no group label, so the
 /// index is extracted from the pod and group names. Returns `None` if group names do not contain the index.
 fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Option<Alert<'static>> {
-    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+    let cluster = &desired.names.cluster;
+    let namespace = &desired.names.namespace;
     let template =
         Some(&desired.spec().brokers.group_name_template).filter(|name| name.contains("{group}"))?;
     let names =
@@ -374,7 +378,8 @@ fn gateway_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 
         format!("gantry_gateway_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"{more}}}")
     };
     let rate = |name, more| format!("sum by (pod) (rate({}[5m]))", metric(name, more));
-    let (failed, stored) = (rate("send_failures_total", ""), rate("messages_total", ",direction=\"in\""));
+    let failed = rate("send_failures_total", "");
+    let stored = rate("messages_total", ",direction=\"in\"");
     [
         none_ready(
             "GantryNoGateway",
@@ -414,7 +419,8 @@ struct Alert<'a> {
 
 impl Alert<'_> {
     fn json(self, desired: &Desired) -> Value {
-        let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+        let cluster = &desired.names.cluster;
+        let namespace = &desired.names.namespace;
         let page = desired.spec().monitoring.prometheus_rule.runbook_url.as_deref().unwrap_or(reasons::PAGE);
         let reason = reasons::reason(self.reason).expect("every alert's reason has a troubleshooting entry");
         json!({

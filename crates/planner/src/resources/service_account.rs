@@ -11,7 +11,8 @@ use crate::resources::child::object;
 /// Returns the ServiceAccount, unless the manifest names its own. One that the cluster already has is kept, because
 /// pods or the manifest may still refer to it.
 pub(super) fn build(desired: &Desired) -> Option<Object> {
-    let (kind, name) = (Kind::ServiceAccount, &desired.names.cluster);
+    let kind = Kind::ServiceAccount;
+    let name = &desired.names.cluster;
     let is_needed = desired.spec().service_account_name.is_none() || child(desired, kind, name).is_some();
     is_needed
         .then(|| object(desired, Part::Cluster, kind, name, json!({ "automountServiceAccountToken": false })))

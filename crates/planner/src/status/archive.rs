@@ -75,7 +75,8 @@ fn group(desired: &Desired, outcome: &Outcome, index: u32) -> ArchiveGroupStatus
     };
     let Some(report) = report(desired, index) else {
         // What was archived stays restorable while brokers restart.
-        let (restorable_from, restorable_to) = (before.restorable_from, before.restorable_to);
+        let restorable_from = before.restorable_from;
+        let restorable_to = before.restorable_to;
         let kept = ArchiveGroupStatus { restorable_from, restorable_to, ..status.clone() };
         return if desired.spec().archive.is_some() { kept } else { status };
     };

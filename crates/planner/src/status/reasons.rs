@@ -1009,7 +1009,8 @@ pub fn page() -> String {
     }
     page.push_str("\n## Reasons that need nothing\n\n| Reason | Meaning | Reported in |\n|---|---|---|\n");
     for reason in MANUAL.iter().filter(|reason| reason.action == NOTHING) {
-        let (name, places) = (reason.name, reason.places());
+        let name = reason.name;
+        let places = reason.places();
         let _ =
             writeln!(page, "| <a id=\"{}\"></a>{name} | {} | {places} |", name.to_lowercase(), reason.means);
     }

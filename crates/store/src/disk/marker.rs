@@ -18,7 +18,8 @@ impl Marker {
     /// Opens or creates the file. Also returns its numbers, unless it is new or damaged.
     pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<(Marker, Option<[u64; 2]>)> {
         let file = disk.open(path, Create::No).or_else(|_| disk.open(path, Create::IfMissing))?;
-        let (mut numbers, mut crc) = ([[0; 8]; 2], [0; 4]);
+        let mut numbers = [[0; 8]; 2];
+        let mut crc = [0; 4];
         file.read_at(numbers.as_flattened_mut(), 0)?;
         file.read_at(&mut crc, 16)?;
         let is_intact = crc32fast::hash(numbers.as_flattened()).to_be_bytes() == crc;

@@ -59,7 +59,8 @@ impl MemoryDisk {
             state.names.keys().chain(state.durable_names.keys()).cloned().collect();
         let mut surviving = BTreeMap::new();
         for name in names {
-            let (current, durable) = (state.names.get(&name), state.durable_names.get(&name));
+            let current = state.names.get(&name);
+            let durable = state.durable_names.get(&name);
             let same = matches!((current, durable), (Some(a), Some(b)) if Arc::ptr_eq(a, b));
             let file = if same || random(&mut seed) { current } else { durable };
             if let Some(file) = file {

@@ -43,7 +43,8 @@ fn mix(mut h: u64, bytes: &[u8]) -> u64 {
 /// Returns the keys to index for a record: its unique key and each space-separated user key.
 #[inline]
 pub fn of_record<'p>(uniq_key: Option<&'p str>, keys: Option<&'p str>) -> impl Iterator<Item = &'p str> {
-    let (mut first, mut rest) = (uniq_key, keys);
+    let mut first = uniq_key;
+    let mut rest = keys;
     // Written by hand, because chained iterator adapters cost more than hashing a key.
     let next = move || {
         first.take().or_else(|| {

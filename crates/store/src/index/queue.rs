@@ -283,7 +283,9 @@ impl Queue {
         if row.count > 0 && row.first < inner.next {
             // These offsets belong to an earlier topic with the same name, whose deletion is not known yet. Skip the
             // row, as `index_record` skips such records.
-            let (topic, id, next) = (&self.topic, self.id, inner.next);
+            let topic = &self.topic;
+            let id = self.id;
+            let next = inner.next;
             return warn!(
                 "not loaded: offsets of {topic}/{id} from {} on, where {next} comes next",
                 row.first
@@ -304,7 +306,10 @@ impl Queue {
                 Body::Active(active)
             }
         };
-        let (first, count, min_time, max_time) = (row.first, row.count, row.min_time, row.max_time);
+        let first = row.first;
+        let count = row.count;
+        let min_time = row.min_time;
+        let max_time = row.max_time;
         inner.parts.push_back(Part { segment, first, count, min_time, max_time, body });
     }
 
@@ -356,7 +361,10 @@ impl Queue {
             return;
         }
         let body = Body::Sealed { file: file.clone(), at: row.at };
-        let (first, count, min_time, max_time) = (row.first, row.count, row.min_time, row.max_time);
+        let first = row.first;
+        let count = row.count;
+        let min_time = row.min_time;
+        let max_time = row.max_time;
         inner.parts.replace(parts, Part { segment, first, count, min_time, max_time, body });
     }
 

@@ -304,7 +304,8 @@ impl IndexFile {
             return Err(IndexError::Damaged("length"));
         }
         let omitted_topics = rows.extract_if(.., |r| r.queue == OMITTED_TOPIC).map(|r| r.topic).collect();
-        let (seed, is_damaged) = (seed_of(&head), AtomicBool::new(false));
+        let seed = seed_of(&head);
+        let is_damaged = AtomicBool::new(false);
         let checksums = Checksums::open(disk, &checksums::index_path(dir, base), seed, Create::No)?;
         let file = IndexFile {
             file,
@@ -349,7 +350,8 @@ impl IndexFile {
 
     /// Reads `len` bytes at `at` and verifies their checksums.
     fn read(&self, at: u64, len: usize, wait: bool) -> io::Result<Vec<u8>> {
-        let (range, mut bytes) = (at..at + len as u64, Vec::new());
+        let range = at..at + len as u64;
+        let mut bytes = Vec::new();
         let span = self.checksums.read(&*self.file, range.clone(), wait, &mut bytes)?;
         if !span.damaged.is_empty() || span.end < range.end {
             self.is_damaged.store(true, Ordering::Relaxed);

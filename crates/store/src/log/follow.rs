@@ -111,7 +111,8 @@ impl Store {
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<(), AppendError> {
         tail.erase_dirty()?;
-        let (begin, segment) = (tail.write, tail.segment.clone());
+        let begin = tail.write;
+        let segment = tail.segment.clone();
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
         // This broker may be the next master, whose consumers and slaves then need the newest records first.
@@ -163,8 +164,10 @@ fn split_by_segment(
     mut segment_end: u64,
     segment_bytes: u64,
 ) -> Result<Vec<Run<'_>>, AppendLogError> {
-    let (mut runs, mut records) = (Vec::new(), Vec::new());
-    let (mut begin, mut used) = (0, 0);
+    let mut runs = Vec::new();
+    let mut records = Vec::new();
+    let mut begin = 0;
+    let mut used = 0;
     while used < bytes.len() {
         let offset = at + used as u64;
         let size_mismatch = AppendLogError::SegmentSize { at: offset, local_size: segment_bytes };

@@ -54,7 +54,8 @@ impl Store {
     /// record.
     pub(super) fn write_at_tail(&self, tail: &mut Tail, records: &[u8]) -> Result<(), AppendError> {
         let Tail { segment, prewritten, write, .. } = tail;
-        let (at, end) = (*write - segment.base, *write - segment.base + records.len() as u64);
+        let at = *write - segment.base;
+        let end = *write - segment.base + records.len() as u64;
         let written = if prewritten.folio == 0 || segment.base + end <= prewritten.to {
             segment.file.write_at(records, at)
         } else {
@@ -75,7 +76,8 @@ impl Store {
     /// Called after a write to `before..end` of the segment. If the write entered a new stride and the previous stride
     /// had many flushes, fills the rest of the new one with zeros.
     fn prewrite_stride(&self, tail: &mut Tail, before: u64, end: u64) {
-        let (stride, segment) = (self.config.prewrite_bytes, &tail.segment);
+        let stride = self.config.prewrite_bytes;
+        let segment = &tail.segment;
         if stride == 0 || before / stride == end / stride {
             return;
         }

@@ -82,7 +82,8 @@ impl Store {
 
     fn read_each(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
         let mut rest = self.read_cached(entries, out)?;
-        let (by_blocks, mut span) = (self.blocks.is_worthwhile(rest), Vec::new());
+        let by_blocks = self.blocks.is_worthwhile(rest);
+        let mut span = Vec::new();
         while let [first, others @ ..] = rest {
             self.page_use.on_read();
             if by_blocks {
@@ -189,7 +190,8 @@ impl Store {
         wait: bool,
         out: &mut Vec<u8>,
     ) -> Result<(), ReadError> {
-        let (begin, range) = (out.len(), at..at + len as u64);
+        let begin = out.len();
+        let range = at..at + len as u64;
         let error = match segment.read_blocks(range.clone(), wait, out) {
             Ok(span) if span.damaged.is_empty() && span.end >= range.end => {
                 if span.covered < range.end {
@@ -278,7 +280,8 @@ impl Store {
     /// none. Records with a future store time count as stored just before the next record with a plausible time. If
     /// several runs of them are close together, the result may be too early. May block on disk I/O.
     pub fn offset_at_or_after(&self, queue: &Queue, ms: i64) -> Result<u64, ReadError> {
-        let ((mut from, next), now_ms) = (queue.bounds(), self.now_ms());
+        let (mut from, next) = queue.bounds();
+        let now_ms = self.now_ms();
         let mut one = Vec::with_capacity(1);
         let mut intact_time_at = |offset: u64| {
             one.clear();
@@ -309,7 +312,8 @@ impl Store {
                 continue;
             }
             // Doubling steps find the end of a run of future times. The run is skipped if an earlier time follows it.
-            let (mut past, mut step) = (found, 1);
+            let mut past = found;
+            let mut step = 1;
             while past < next && is_future(time_at(past)?, now_ms) {
                 (past, step) = (if past + 1 == next { next } else { (past + step).min(next - 1) }, step * 2);
             }

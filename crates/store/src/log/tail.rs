@@ -83,7 +83,8 @@ impl Batch {
         let start = self.bytes.len();
         record.encode(&mut self.bytes);
         keys.for_each(|hash| self.keys.push(KeyEntry { hash, relative: 0 }));
-        let (len, keys_end) = (self.bytes.len() - start, self.keys.len());
+        let len = self.bytes.len() - start;
+        let keys_end = self.keys.len();
         self.items.push(BatchItem { queue, start, len, tags_code, keys_end, stored: None });
         self.items.len() - 1
     }
@@ -251,7 +252,8 @@ impl Store {
         time: i64,
     ) -> Result<(), AppendError> {
         tail.erase_dirty()?;
-        let (begin, segment) = (tail.write, tail.segment.clone());
+        let begin = tail.write;
+        let segment = tail.segment.clone();
         let mut at = begin;
         for item in &mut batch.items[from..to] {
             let queue_offset = item.queue.assign();

@@ -19,7 +19,8 @@ pub fn member_group(
     listener: Option<&str>,
     request: &GetBrokerMemberGroup<'_>,
 ) -> BrokerMemberGroupResponse {
-    let (cluster, broker_name) = (&*request.cluster_name, &*request.broker_name);
+    let cluster = &*request.cluster_name;
+    let broker_name = &*request.broker_name;
     let routes = server.routes.read();
     let broker_member_group = match listener {
         Some(listener) => routes.member_group_at(listener, cluster, broker_name),

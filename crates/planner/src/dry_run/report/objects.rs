@@ -140,8 +140,10 @@ fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &
 
 /// Compares two settings files key by key.
 fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChange>) {
-    let (before, after) = (properties::read(before), properties::read(after));
-    let (before, after) = (before.unwrap_or_default(), after.unwrap_or_default());
+    let before = properties::read(before);
+    let after = properties::read(after);
+    let before = before.unwrap_or_default();
+    let after = after.unwrap_or_default();
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     for key in keys.into_iter().filter(|key| *key != REVISION && before.get(*key) != after.get(*key)) {
         let value =

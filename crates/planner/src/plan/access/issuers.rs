@@ -90,7 +90,8 @@ fn authority(
     decision: &mut Decision,
 ) -> Option<Origin> {
     let observed = secret(desired, &name);
-    let (now, validity_s) = (desired.now.as_second(), CA_VALIDITY_FACTOR * desired.validity_s());
+    let now = desired.now.as_second();
+    let validity_s = CA_VALIDITY_FACTOR * desired.validity_s();
     let recorded = observed
         .filter(|observed| !lacks(observed, SERVER.certificate))
         .and_then(|observed| annotation(&observed.json, SECRET_CONTENTS)?.parse::<i64>().ok());

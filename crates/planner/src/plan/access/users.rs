@@ -38,7 +38,8 @@ pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut 
 /// Stores contain passwords that are encrypted with the inner user's secret. So a cluster with users saves it in a
 /// Secret without an owner reference, which outlives the cluster as PVCs do.
 pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut Decision) -> Option<Entry> {
-    let (access, name) = (desired.names.access_secret(), desired.names.inner_user_secret());
+    let access = desired.names.access_secret();
+    let name = desired.names.inner_user_secret();
     let is_missing = secret(desired, &access).is_none_or(|access| lacks(access, INNER_USERS));
     let copy = |from: String| Entry::Copy { key: INNER_USERS, from: vec![(from, INNER_USERS)] };
     let Some(saved) = secret(desired, &name) else {

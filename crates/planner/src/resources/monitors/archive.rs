@@ -56,7 +56,8 @@ pub(super) fn adapt(desired: &Desired, brokers: &str, alerts: &mut Vec<Alert<'_>
     let pods = format!("namespace=\"{}\",pod=~\"{brokers}\"", desired.names.namespace);
     let problem =
         |reasons: &str| format!("gantry_broker_archive_problem{{{pods},reason=~\"{reasons}\"}} == 1");
-    let (standby, restoring) = (format!("gantry_broker_archive_standby{{{pods}}}"), problem("Restoring"));
+    let standby = format!("gantry_broker_archive_standby{{{pods}}}");
+    let restoring = problem("Restoring");
     // One series per broker: 1 if it follows, otherwise 0.
     let follows = format!("max by (pod) ({standby} or {restoring})");
     for alert in alerts.iter_mut() {

@@ -55,7 +55,8 @@ impl View<'_, '_> {
 
 /// Describes the security gaps of a manifest. Returns `None` if it has neither TLS nor access control.
 pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
-    let (tls, acl) = (spec.tls.as_ref(), &spec.acl);
+    let tls = spec.tls.as_ref();
+    let acl = &spec.acl;
     let plain = spec.listeners.iter().filter(|listener| listener.tls.mode != TlsMode::Required).map(|listener| {
         format!(
             "listener {} allows plain text: whoever can read its network can read messages and replay requests",
