@@ -158,10 +158,11 @@ impl Sockets {
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
     pub async fn with_clients(config: &Config, clients: [TcpListener; 2]) -> Result<Self, RunError> {
-        let slaves = match config.live.is_slave() && !config.live.elected {
+        let slaves = if config.live.is_slave() && !config.live.elected {
             // Opened on promotion. Until then, another broker on this machine may be using the port.
-            true => None,
-            false => Some(bind(config.bind_address, config.ha.listen_port, "haListenPort").await?),
+            None
+        } else {
+            Some(bind(config.bind_address, config.ha.listen_port, "haListenPort").await?)
         };
         Ok(Self { clients, slaves })
     }

@@ -143,9 +143,10 @@ fn arguments() -> Result<Arguments, clap::Error> {
         let command = clap::Command::new("gantry").subcommand(member);
         return Arguments::from_arg_matches(&command.try_get_matches()?);
     }
-    let command = match kubernetes::is_plugin() {
-        true => help::definition().bin_name("kubectl gantry"),
-        false => help::definition(),
+    let command = if kubernetes::is_plugin() {
+        help::definition().bin_name("kubectl gantry")
+    } else {
+        help::definition()
     };
     Arguments::from_arg_matches(&without_empty_variables(command).try_get_matches()?)
 }

@@ -69,8 +69,9 @@ pub async fn find_topic(routes: &Routes, topic: &str) -> anyhow::Result<()> {
             "look for topic {topic}: no broker is registered at the name server; see gantry status"
         )
     })??;
-    match admin.has_topic(topic).await? {
-        true => wait_until_known(routes, topic).await,
-        false => Err(RouteError::NoTopic(topic.to_owned()).into()),
+    if admin.has_topic(topic).await? {
+        wait_until_known(routes, topic).await
+    } else {
+        Err(RouteError::NoTopic(topic.to_owned()).into())
     }
 }

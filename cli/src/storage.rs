@@ -48,12 +48,11 @@ impl Arguments {
     }
 
     fn location(&self, url: &str) -> anyhow::Result<Location> {
-        let url = match url.contains("://") {
-            true => url.trim().to_owned(),
-            false => {
-                let path = std::fs::canonicalize(url).with_context(|| format!("open the archive {url}"))?;
-                archive::url::of_directory(&path)
-            }
+        let url = if url.contains("://") {
+            url.trim().to_owned()
+        } else {
+            let path = std::fs::canonicalize(url).with_context(|| format!("open the archive {url}"))?;
+            archive::url::of_directory(&path)
         };
         Ok(Location {
             url,

@@ -123,11 +123,10 @@ impl Controller {
         let Elect { group, epoch, master, set, failover, .. } = elect;
         let (cause, possible_loss) =
             failover.map_or(("First".to_owned(), false), |it| (it.cause, it.possible_loss));
-        match possible_loss {
-            true => {
-                warn!(group, master, epoch, ?set, cause, "master elected that may lack acknowledged messages")
-            }
-            false => info!(group, master, epoch, ?set, cause, "master elected"),
+        if possible_loss {
+            warn!(group, master, epoch, ?set, cause, "master elected that may lack acknowledged messages")
+        } else {
+            info!(group, master, epoch, ?set, cause, "master elected")
         }
         *self.elections.lock().entry(cause).or_default() += 1;
         Ok(())

@@ -12,10 +12,11 @@ pub type ReplyResult = Result<Reply, ResponseError>;
 
 fn check_cluster(controller: &Controller, cluster: &str) -> Result<(), ResponseError> {
     let own = &controller.settings.config.cluster;
-    match cluster == own {
-        true => Ok(()),
-        false => Err(ResponseError::Invalid(format!(
+    if cluster == own {
+        Ok(())
+    } else {
+        Err(ResponseError::Invalid(format!(
             "these are the controllers of cluster {own}, not {cluster}; check the address"
-        ))),
+        )))
     }
 }

@@ -263,9 +263,10 @@ impl Node {
             return Err(format!("the request is for another node than {}", self.id()));
         };
         let own = self.disk.join(remote.clone()).await.map_err(|e| format!("store the identity: {e}"))?;
-        match own == remote {
-            true => Ok(()),
-            false => Err(format!("this controller is in another Raft group, {}", own.identity)),
+        if own == remote {
+            Ok(())
+        } else {
+            Err(format!("this controller is in another Raft group, {}", own.identity))
         }
     }
 

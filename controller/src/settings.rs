@@ -173,9 +173,10 @@ impl Settings {
 
 fn read(file: &Path) -> io::Result<String> {
     let text = io::read_to_string(File::open(file)?.take(MAX_CONFIG_SIZE as u64 + 1))?;
-    match (1..=MAX_CONFIG_SIZE).contains(&text.len()) {
-        true => Ok(text),
-        false => Err(io::Error::other(format!("it is empty, or has more than {MAX_CONFIG_SIZE} bytes"))),
+    if (1..=MAX_CONFIG_SIZE).contains(&text.len()) {
+        Ok(text)
+    } else {
+        Err(io::Error::other(format!("it is empty, or has more than {MAX_CONFIG_SIZE} bytes")))
     }
 }
 

@@ -65,10 +65,8 @@ fn replicated_status(group: &Group) -> GroupStatus {
 /// Succeeds if the controller is a voter in a Raft group that has a leader.
 pub fn readiness(controller: &Controller) -> Result<(), &'static str> {
     let raft = controller.node.raft_status();
-    let has_leader = match raft.is_leader {
-        true => controller.check_leader().is_ok(),
-        false => controller.node.leader().is_some(),
-    };
+    let has_leader =
+        if raft.is_leader { controller.check_leader().is_ok() } else { controller.node.leader().is_some() };
     if controller.settings.awaits_live() {
         Err("waiting for the live settings")
     } else if controller.node.identity().is_none() {

@@ -93,9 +93,10 @@ async fn handshake(
         gateway.counters(protocol).record_rejection("tls", format_args!("{addr}: {rejected}"));
         io::ErrorKind::PermissionDenied
     })?;
-    let bytes = match gateway.permissions.are_enforced() {
-        true => gateway.login_bytes.share(Some(&Caller::Address(source))),
-        false => gateway.bytes.for_client(),
+    let bytes = if gateway.permissions.are_enforced() {
+        gateway.login_bytes.share(Some(&Caller::Address(source)))
+    } else {
+        gateway.bytes.for_client()
     };
     let peer = Peer {
         gateway: gateway.clone(),

@@ -64,11 +64,10 @@ async fn fetch(server: &NameServer, addr: &str) -> Option<History> {
         return Some(History::default());
     }
     let whole = KvNamespaceReply::decode(&response.fields()).is_ok_and(|reply| reply.whole == Some(true));
-    let read = match whole {
-        true => History::decode(&response.body),
-        false => {
-            KvTable::decode(&response.body).map(|table| History::from_namespace(ORDER_TOPIC_CONFIG, table))
-        }
+    let read = if whole {
+        History::decode(&response.body)
+    } else {
+        KvTable::decode(&response.body).map(|table| History::from_namespace(ORDER_TOPIC_CONFIG, table))
     };
     // A retry would not make it readable.
     Some(read.unwrap_or_else(|error| {

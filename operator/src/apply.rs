@@ -161,9 +161,10 @@ impl Executor {
     async fn set_finalizer(&self, view: &ClusterView, present: bool) -> Result<StepOutcome, Failure> {
         let cluster = &view.addresses.cluster;
         let mut finalizers = cluster.finalizers.clone();
-        match present {
-            true => finalizers.insert(FINALIZER.to_owned()),
-            false => finalizers.remove(FINALIZER),
+        if present {
+            finalizers.insert(FINALIZER.to_owned())
+        } else {
+            finalizers.remove(FINALIZER)
         };
         let patched =
             self.patch_cluster(cluster, json!({ "finalizers": finalizers }), "set finalizers of").await?;

@@ -89,9 +89,10 @@ impl DocumentReconciler {
             tokio::time::sleep(DEBOUNCE_DELAY).await;
             let result = self.reconcile(&key).await.unwrap_or_else(|failure| {
                 self.clusters.counters.failed(failure.reason());
-                match failure.is_expected() {
-                    true => tracing::debug!(cluster = %key, "documents: {failure}"),
-                    false => tracing::warn!(cluster = %key, "documents: {failure}; retrying"),
+                if failure.is_expected() {
+                    tracing::debug!(cluster = %key, "documents: {failure}")
+                } else {
+                    tracing::warn!(cluster = %key, "documents: {failure}; retrying")
                 }
                 ReconcileResult::Failed
             });
@@ -148,9 +149,10 @@ impl DocumentReconciler {
             (None, None) => {}
         }
         self.report(&cached, plan.outcomes, &input).await?;
-        Ok(match cached.is_empty() && plan.claims.is_empty() {
-            true => ReconcileResult::Done,
-            false => ReconcileResult::RequeueAfter(if is_stopped { RESYNC } else { plan.requeue_after }),
+        Ok(if cached.is_empty() && plan.claims.is_empty() {
+            ReconcileResult::Done
+        } else {
+            ReconcileResult::RequeueAfter(if is_stopped { RESYNC } else { plan.requeue_after })
         })
     }
 

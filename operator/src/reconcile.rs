@@ -77,9 +77,10 @@ impl Reconciler {
             Ok(ended) => ("ok", ended),
             Err(failure) => {
                 self.counters.failed(failure.reason());
-                match failure.is_expected() {
-                    true => tracing::debug!(cluster = %key, "{failure}"),
-                    false => tracing::warn!(cluster = %key, "{failure}; retrying"),
+                if failure.is_expected() {
+                    tracing::debug!(cluster = %key, "{failure}")
+                } else {
+                    tracing::warn!(cluster = %key, "{failure}; retrying")
                 }
                 ("error", ReconcileResult::Failed)
             }
@@ -132,9 +133,10 @@ impl Reconciler {
             outcome.failure = self.store_accepted(&view, state, now).await.err();
         }
         self.publish_events(&view, &outcome.done, &state.unreported(&plan.waiting)).await;
-        let delay = match outcome.cluster_was_written {
-            true => Duration::ZERO,
-            false => self.update_status(key, &view, state, &plan.status).await?,
+        let delay = if outcome.cluster_was_written {
+            Duration::ZERO
+        } else {
+            self.update_status(key, &view, state, &plan.status).await?
         };
         if let Some(failure) = outcome.failure.or(outcome.member_failure) {
             return Err(failure);

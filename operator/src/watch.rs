@@ -73,9 +73,10 @@ pub struct Scope {
 
 impl Scope {
     fn namespace_filters(&self) -> Vec<Option<&str>> {
-        match self.namespaces.is_empty() {
-            true => vec![None],
-            false => self.namespaces.iter().map(|name| Some(name.as_str())).collect(),
+        if self.namespaces.is_empty() {
+            vec![None]
+        } else {
+            self.namespaces.iter().map(|name| Some(name.as_str())).collect()
         }
     }
 }
@@ -284,10 +285,11 @@ impl<T: Cacheable> Watch<T> {
                     (self.key_source == KeySource::Itself).then(|| self.cache.get(&key, &name)).flatten();
                 let spec_changed = known.is_none_or(|known| known.value.spec_differs(&entry.value));
                 if self.cache.put(&key, &name, entry) {
-                    match spec_changed {
-                        true => self.enqueue_affected(&key),
+                    if spec_changed {
+                        self.enqueue_affected(&key)
+                    } else {
                         // Probably the operator's own status write, which must not reset the backoff.
-                        false => self.queue.enqueue(&key),
+                        self.queue.enqueue(&key)
                     }
                 }
             }

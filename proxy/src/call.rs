@@ -151,9 +151,10 @@ impl Call {
     /// Encodes the complete body of a response. It counts as buffered until it is written.
     pub fn encode<M: Message>(&self, responses: &[M]) -> Body {
         let bytes = grpc::encode(responses);
-        let permit = match self.is_accepted {
-            true => self.bytes().force_acquire(bytes.len() + STREAM_BYTES),
-            false => self.connection.count_rejection(),
+        let permit = if self.is_accepted {
+            self.bytes().force_acquire(bytes.len() + STREAM_BYTES)
+        } else {
+            self.connection.count_rejection()
         };
         Body { first: Some(grpc::counted(bytes, permit)), more: None, ends_ok: true }
     }

@@ -17,8 +17,9 @@ pub fn ok() -> Option<Status> {
 /// Combines the statuses of a response's entries into its overall status.
 pub fn overall<'a>(mut entries: impl Iterator<Item = &'a Status>) -> Option<Status> {
     let first = entries.next()?;
-    Some(match entries.all(|entry| entry.code == first.code) {
-        true => first.clone(),
-        false => ResponseError::new(Code::MultipleResults, "see the status of each entry").into(),
+    Some(if entries.all(|entry| entry.code == first.code) {
+        first.clone()
+    } else {
+        ResponseError::new(Code::MultipleResults, "see the status of each entry").into()
     })
 }

@@ -184,9 +184,10 @@ impl<'a> Cluster<'a> {
             &patch,
         ]);
         let output = command.output().expect("kubectl starts");
-        match output.status.success() {
-            true => Ok(()),
-            false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
         }
     }
 

@@ -139,9 +139,10 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
         operators = cluster.kube.list(&format!(
             "/api/v1/namespaces/{SYSTEM}/pods?labelSelector=app.kubernetes.io/name=gantry-operator"
         ));
-        match !operators.is_empty() && operators.iter().all(is_ready) {
-            true => Ok(()),
-            false => Err(format!("{} pods, not all ready", operators.len())),
+        if !operators.is_empty() && operators.iter().all(is_ready) {
+            Ok(())
+        } else {
+            Err(format!("{} pods, not all ready", operators.len()))
         }
     });
     let away = cluster.kube.without_api();
@@ -152,9 +153,10 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     assert!(operators.iter().filter(kill).count() > 0, "an operator was there to be killed");
     during("clients do not notice", API_DOWNTIME, || {
         let now = load.status();
-        match now.failed == marked.failed && now.silence < max_silence() {
-            true => Ok(()),
-            false => Err(format!("{now:?}")),
+        if now.failed == marked.failed && now.silence < max_silence() {
+            Ok(())
+        } else {
+            Err(format!("{now:?}"))
         }
     });
     drop(away);

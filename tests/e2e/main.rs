@@ -140,10 +140,7 @@ fn main() -> ExitCode {
     print_results(&outcomes);
     operator_errors.iter().take(20).for_each(|line| println!("operator error: {line}"));
     let passed = outcomes.iter().all(|outcome| outcome.summary.is_ok()) && operator_errors.is_empty();
-    match passed && !outcomes.is_empty() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
-    }
+    if passed && !outcomes.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn run_concurrently(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario> + Send) -> Vec<Outcome> {

@@ -32,9 +32,12 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
     cluster.until_settled(LONG);
     load.until("the new group takes messages", LONG, |ledger| ledger.acknowledged_by("twice-broker-1") > 50);
     let before = cluster.uids("");
-    during("a settled cluster is left alone", SETTLED, || match cluster.uids("") == before {
-        true => Ok(()),
-        false => Err(format!("{before:?} are {:?}", cluster.uids(""))),
+    during("a settled cluster is left alone", SETTLED, || {
+        if cluster.uids("") == before {
+            Ok(())
+        } else {
+            Err(format!("{before:?} are {:?}", cluster.uids("")))
+        }
     });
     let owner = format!("{SYSTEM}/{SECOND}");
     kube.ctl(&format!("annotate rktmq -n {namespace} twice --overwrite gantry.rs/operator={owner}"));

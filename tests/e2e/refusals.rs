@@ -85,9 +85,10 @@ impl ExpectedRejection<'_> {
                 cluster.until_condition("SpecAccepted", "False", reason, LONG)
             }
         };
-        match message.contains(self.field) && message.contains(self.words) {
-            true => Ok(()),
-            false => Err(format!("unexpected message: {message}")),
+        if message.contains(self.field) && message.contains(self.words) {
+            Ok(())
+        } else {
+            Err(format!("unexpected message: {message}"))
         }
     }
 }

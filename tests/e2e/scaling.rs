@@ -49,17 +49,23 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     cluster.scale(2);
     until("the third group drains", LONG, || is(&group(&cluster, 2)["state"], "Draining"));
     wait_until_idle(&load, "scale-broker-2");
-    let stays = || match group(&cluster, 2)["state"] == "Draining" && stateful_set(&cluster, 2).is_some() {
-        true => Ok(()),
-        false => Err(format!("{}", group(&cluster, 2))),
+    let stays = || {
+        if group(&cluster, 2)["state"] == "Draining" && stateful_set(&cluster, 2).is_some() {
+            Ok(())
+        } else {
+            Err(format!("{}", group(&cluster, 2)))
+        }
     };
     during("a group with unread messages stays", MIN_DRAIN + Duration::from_secs(10), stays);
     let unread = group(&cluster, 2)["drain"]["remainingMessages"].as_i64().unwrap_or(0);
     assert!(unread > 0, "the drain counts unread messages: {}", group(&cluster, 2));
     load.resume_consumer();
-    until("the group goes", LONG, || match group(&cluster, 2)["state"] == "Draining" {
-        true => Err(format!("{}", group(&cluster, 2))),
-        false => Ok(()),
+    until("the group goes", LONG, || {
+        if group(&cluster, 2)["state"] == "Draining" {
+            Err(format!("{}", group(&cluster, 2)))
+        } else {
+            Ok(())
+        }
     });
     let ledger = load.status();
     let (acknowledged, consumed) = ledger.brokers["scale-broker-2"];

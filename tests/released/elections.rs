@@ -70,9 +70,10 @@ fn run_until_success(cluster: &Cluster, args: &[&str]) -> Value {
         let mut command = Command::new(gantry());
         let output =
             command.args(args).args(["--output", "json", "-n", &cluster.name_server(0)]).output().unwrap();
-        match output.status.success() {
-            true => Ok(serde_json::from_slice(&output.stdout).unwrap()),
-            false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+        if output.status.success() {
+            Ok(serde_json::from_slice(&output.stdout).unwrap())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
         }
     })
 }

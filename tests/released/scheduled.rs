@@ -26,9 +26,10 @@ pub fn snapshot(cluster: &Cluster, expected: &str) -> BTreeSet<String> {
                 lines.insert(format!("pending {group} {name} {}", gauge(cluster, group, name)));
             }
         }
-        match expected.iter().all(|line| lines.contains(*line)) {
-            true => Ok(lines),
-            false => Err(format!("expected {expected:?}, found {lines:?}")),
+        if expected.iter().all(|line| lines.contains(*line)) {
+            Ok(lines)
+        } else {
+            Err(format!("expected {expected:?}, found {lines:?}"))
         }
     })
 }

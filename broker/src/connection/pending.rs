@@ -536,12 +536,11 @@ impl PendingResponses {
         if let Some(reports) = reports.as_mut().as_pin_mut() {
             reports.enable();
         }
-        let ack_deadline = match deferred.is_empty() {
-            true => None,
-            false => {
-                let watermarks = progress::watermarks(broker, flushed, replicated);
-                deferred.deadline(watermarks, Instant::now())
-            }
+        let ack_deadline = if deferred.is_empty() {
+            None
+        } else {
+            let watermarks = progress::watermarks(broker, flushed, replicated);
+            deferred.deadline(watermarks, Instant::now())
         };
         let poll_deadline = deadlines.first().map(|(deadline, _)| *deadline);
         let timer = sleep_until(ack_deadline.into_iter().chain(poll_deadline).min());

@@ -156,11 +156,12 @@ pub fn dispatch(
         RequestCode::PROXIED_CLIENTS => {
             let changes = decode_body(raw_body)?;
             clients::proxied(broker, peer, &changes)?;
-            match changes == Default::default() {
-                true => HandlerResult::body(&blocking(|| {
+            if changes == Default::default() {
+                HandlerResult::body(&blocking(|| {
                     listing::unregistered_senders(&broker.transaction_context())
-                })),
-                false => HandlerResult::success(),
+                }))
+            } else {
+                HandlerResult::success()
             }
         }
         RequestCode::CLIENT_PRESENCE => {

@@ -95,9 +95,10 @@ impl Throttle {
         let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Class::Send);
         let max_delay = if is_oneway && may_reject { MAX_ONEWAY_DELAY } else { MAX_THROTTLE_DELAY };
         // A forwarded send may have a client that waits, and the member has already spread out the one-way sends.
-        let max_hold = match frame.header.is_oneway() && may_reject {
-            true => MAX_ONEWAY_DELAY,
-            false => MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now)),
+        let max_hold = if frame.header.is_oneway() && may_reject {
+            MAX_ONEWAY_DELAY
+        } else {
+            MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now))
         };
         if may_reject
             && let Some((rate, _)) = charges.iter().find(|(rate, _)| meter.delay(*rate, now) > max_delay)

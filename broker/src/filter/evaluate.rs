@@ -117,9 +117,10 @@ impl Condition {
             Condition::Between { parts, not } => {
                 let [value, low, high] = &**parts;
                 let value = value.value(found)?;
-                let bounds = match not {
-                    false => [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)],
-                    true => [(Relation::Less, low), (Relation::Greater, high)],
+                let bounds = if not {
+                    [(Relation::Less, low), (Relation::Greater, high)]
+                } else {
+                    [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)]
                 };
                 short_circuit(
                     bounds.iter().map(|(relation, bound)| relation.evaluate(value, bound, found)),

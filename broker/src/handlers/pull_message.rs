@@ -259,9 +259,10 @@ pub fn respond(
         }
         _ => false,
     };
-    let position = match may_exist_elsewhere {
-        true => Position::End,
-        false => decide_position(pull.offset, (min, max), responder, was_recreated),
+    let position = if may_exist_elsewhere {
+        Position::End
+    } else {
+        decide_position(pull.offset, (min, max), responder, was_recreated)
     };
     match position {
         Position::Inside => {}

@@ -108,9 +108,10 @@ impl Group {
     }
 
     pub fn subscribers(&self, topic: &str) -> Vec<Name> {
-        match self.binding.wildcard && !self.clients.is_empty() {
-            true => vec![ALL_CLIENTS.into()],
-            false => self.subscriptions.subscribers(topic).to_vec(),
+        if self.binding.wildcard && !self.clients.is_empty() {
+            vec![ALL_CLIENTS.into()]
+        } else {
+            self.subscriptions.subscribers(topic).to_vec()
         }
     }
 

@@ -21,12 +21,13 @@ const MAX_NAMED_GROUPS: usize = 3;
 /// Recomputes the warnings. Relies on a recent [`crate::metrics::stats::Stats::sample`].
 pub fn refresh(broker: &Broker, now_ms: i64) {
     // Slaves have the same messages, so only the master reports these.
-    let mut warnings = match broker.role.is_master() {
-        true => message_warnings(
+    let mut warnings = if broker.role.is_master() {
+        message_warnings(
             &broker.stats.active_within_an_hour(DLQ_PREFIX),
             broker.transactions.oldest_open_age(now_ms),
-        ),
-        false => Vec::new(),
+        )
+    } else {
+        Vec::new()
     };
     // Each member has its own disk.
     warnings.extend(early_deletion(broker.store.removed_early_ms(), now_ms));

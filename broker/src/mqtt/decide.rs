@@ -212,10 +212,11 @@ impl Decision<'_> {
         };
         if let Some(old) = self.find_predecessor(&new) {
             let is_resumed = !clean_start && self.state.session(old).presence.expiry_s > 0;
-            let growth = match is_resumed {
-                true => will_bytes(new.presence.will.as_deref())
-                    .saturating_sub(will_bytes(self.state.session(old).presence.will.as_deref())),
-                false => session_bytes(&new).saturating_sub(session_bytes(self.state.session(old))),
+            let growth = if is_resumed {
+                will_bytes(new.presence.will.as_deref())
+                    .saturating_sub(will_bytes(self.state.session(old).presence.will.as_deref()))
+            } else {
+                session_bytes(&new).saturating_sub(session_bytes(self.state.session(old)))
             };
             self.check_session_growth(&new.key.user, growth, limits)?;
             self.take_over(old, force)?;
@@ -273,12 +274,11 @@ impl Decision<'_> {
         }
         let old = self.state.session(id);
         let adapted = renamed::adapt(&old.state, self.broker_name);
-        match adapted.is_none() && (&old.key, &old.login) == (&new.key, &new.login) {
-            true => self.change(Change::SetPresence { id, presence: new.presence }),
-            false => {
-                let row = Box::new(Session { state: adapted.unwrap_or_else(|| old.state.clone()), ..new });
-                self.change(Change::PutSession { id, row });
-            }
+        if adapted.is_none() && (&old.key, &old.login) == (&new.key, &new.login) {
+            self.change(Change::SetPresence { id, presence: new.presence })
+        } else {
+            let row = Box::new(Session { state: adapted.unwrap_or_else(|| old.state.clone()), ..new });
+            self.change(Change::PutSession { id, row });
         }
     }
 

@@ -51,9 +51,10 @@ impl Poll {
                 unused_shares: state.unused_shares.iter().take(MAX_UNUSED_SHARES).cloned().collect(),
             };
             // A failover could bring back the last subscription of a share, whose messages must then still exist.
-            Some(match result.unused_shares.is_empty() {
-                true => HandlerResult::bytes(result.to_bytes()),
-                false => when_durable(broker, generation, &result),
+            Some(if result.unused_shares.is_empty() {
+                HandlerResult::bytes(result.to_bytes())
+            } else {
+                when_durable(broker, generation, &result)
             })
         })
     }

@@ -199,11 +199,12 @@ impl Poll {
             list.queues.clone()
         };
         let has_published_topics = self.list.lock().has_published_topics;
-        match has_published_topics {
-            true => broker
+        if has_published_topics {
+            broker
                 .mqtt
-                .with_state(broker, |_, state| refresh(state.topics_version + 1, &mut state.topics.iter())),
-            false => Ok(refresh(0, &mut std::iter::empty())),
+                .with_state(broker, |_, state| refresh(state.topics_version + 1, &mut state.topics.iter()))
+        } else {
+            Ok(refresh(0, &mut std::iter::empty()))
         }
     }
 

@@ -33,9 +33,10 @@ pub(super) struct StateLogger {
 impl StateLogger {
     pub(super) fn on_registered(&mut self) -> Option<LogEvent> {
         let was_failing = self.failing.take().is_some();
-        match std::mem::replace(&mut self.was_registered, true) {
-            false => Some(LogEvent::Registered),
-            true => was_failing.then_some(LogEvent::RegisteredAgain),
+        if std::mem::replace(&mut self.was_registered, true) {
+            was_failing.then_some(LogEvent::RegisteredAgain)
+        } else {
+            Some(LogEvent::Registered)
         }
     }
 

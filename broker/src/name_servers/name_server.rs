@@ -154,9 +154,10 @@ impl NameServer {
         let moved = || format!("its name no longer resolves to {peer}");
         loop {
             let period = *self.rounds.borrow_and_update();
-            let registration = match self.external {
-                true => self.registrations.external(&self.name),
-                false => Some(self.registrations.internal()),
+            let registration = if self.external {
+                self.registrations.external(&self.name)
+            } else {
+                Some(self.registrations.internal())
             };
             let Some(registration) = registration else {
                 self.rounds.changed().await.map_err(|e| e.to_string())?;
@@ -165,9 +166,10 @@ impl NameServer {
             let broker = &self.registrations.broker;
             // A name server drops a broker when its connection closes, so keep the old connection until the new one has
             // registered.
-            let outdated = match connected.client.is_outdated() {
-                true => Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?)),
-                false => None,
+            let outdated = if connected.client.is_outdated() {
+                Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?))
+            } else {
+                None
             };
             let (registered, generation) = tokio::select! {
                 result = connected.update_registration(broker, &registration, period, self.external) => result?,

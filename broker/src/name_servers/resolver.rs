@@ -61,9 +61,10 @@ impl Resolver {
 
 async fn look_up(name: String) -> io::Result<Vec<SocketAddr>> {
     let found: Vec<_> = lookup_host(name).await?.take(MAX_ADDRESSES).collect();
-    match found.is_empty() {
-        true => Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address")),
-        false => Ok(found),
+    if found.is_empty() {
+        Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address"))
+    } else {
+        Ok(found)
     }
 }
 

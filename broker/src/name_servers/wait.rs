@@ -14,9 +14,10 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(1);
 /// Defers a response until the name servers have the current topics, or until the wait times out.
 pub fn after_registration(broker: &Broker, response: HandlerResult) -> HandlerResult {
     let generation = broker.topics.generation();
-    match broker.registrations.covers(generation) {
-        true => response,
-        false => HandlerResult::suspend(AwaitingRegistration { generation, response }),
+    if broker.registrations.covers(generation) {
+        response
+    } else {
+        HandlerResult::suspend(AwaitingRegistration { generation, response })
     }
 }
 

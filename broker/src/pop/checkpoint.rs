@@ -118,17 +118,18 @@ impl Journal {
                 Ok(())
             })?;
         }
-        *self = match is_snapshot {
-            true => Journal {
+        *self = if is_snapshot {
+            Journal {
                 base: Some(first),
                 base_physical: Some(physical),
                 delta_budget: text.len() + SNAPSHOT_SLACK_BYTES,
-            },
-            false => Journal {
+            }
+        } else {
+            Journal {
                 base: self.base,
                 base_physical,
                 delta_budget: self.delta_budget.saturating_sub(text.len()),
-            },
+            }
         };
         Ok(())
     }

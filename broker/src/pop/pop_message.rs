@@ -202,9 +202,10 @@ impl PopRequest {
     ) -> Result<Arc<Subscription>, ResponseError> {
         let name = &topic.topic_name;
         let group = &self.group;
-        let subscription = match self.is_pop {
-            true => pop_state.get_or_create(name, group),
-            false => pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group))),
+        let subscription = if self.is_pop {
+            pop_state.get_or_create(name, group)
+        } else {
+            pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group)))
         };
         let start = if *name == self.topic { self.start } else { Start::First };
         if subscription.fill(catalog, topic.read_queue_nums as u32, start)? {
@@ -305,9 +306,12 @@ impl PopRequest {
             }
             (found, next)
         };
-        found.retain(|(record, _)| match record.topic == self.topic {
-            true => retry_owner::is_visible_to(record, &self.group),
-            false => retry_owner::popped_topic(record, &self.group).is_some(),
+        found.retain(|(record, _)| {
+            if record.topic == self.topic {
+                retry_owner::is_visible_to(record, &self.group)
+            } else {
+                retry_owner::popped_topic(record, &self.group).is_some()
+            }
         });
         let mut attempts = vec![0; found.len()];
         if self.is_pop {

@@ -73,9 +73,10 @@ impl PopResponse {
             return self.body.extend_from_slice(bytes);
         }
         let with_handle = properties::with(record.properties, names::POP_HANDLE, &handle.to_string());
-        let (topic, properties) = match with_handle.len() <= MAX_PROPERTIES {
-            true => (topic, with_handle),
-            false => (record.topic, properties::without(record.properties, names::POP_HANDLE)),
+        let (topic, properties) = if with_handle.len() <= MAX_PROPERTIES {
+            (topic, with_handle)
+        } else {
+            (record.topic, properties::without(record.properties, names::POP_HANDLE))
         };
         let copy = NewRecord { topic, properties: &properties, ..after_attempts(record, attempts) };
         encode_copy(&copy, record, &mut self.body);

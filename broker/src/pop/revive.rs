@@ -204,15 +204,14 @@ impl Reviver<'_> {
     ) -> Option<usize> {
         let copy = after_attempts(record, inflight.attempts_after());
         let (topic, properties) =
-            match copy.reconsume_times > group.retry_max_times.saturating_add(GRACE_RETRIES) {
-                true => {
-                    let tried = retry::retry_properties(record, &group.group_name);
-                    (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
-                }
-                false => (
+            if copy.reconsume_times > group.retry_max_times.saturating_add(GRACE_RETRIES) {
+                let tried = retry::retry_properties(record, &group.group_name);
+                (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
+            } else {
+                (
                     retry_topic(self.context, &self.subscription.topic, &group.group_name),
                     retry_properties(record, inflight, &group.group_name),
-                ),
+                )
             };
         if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;

@@ -197,9 +197,10 @@ impl Subscription {
         let mut rows: Vec<Row> =
             std::mem::take(&mut state.removed).into_iter().map(|id| (key(id), Change::Gone)).collect();
         for (id, slot) in &mut state.slots {
-            let change = match std::mem::replace(&mut slot.is_saved, true) && !is_snapshot {
-                true => slot.queue_state.take_delta().map(Change::Part),
-                false => Some(Change::Whole(slot.queue_state.take_snapshot())),
+            let change = if std::mem::replace(&mut slot.is_saved, true) && !is_snapshot {
+                slot.queue_state.take_delta().map(Change::Part)
+            } else {
+                Some(Change::Whole(slot.queue_state.take_snapshot()))
             };
             rows.extend(change.map(|change| (key(*id), change)));
         }

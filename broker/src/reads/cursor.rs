@@ -64,9 +64,10 @@ impl Cursor {
 
     /// Handles a missing entry. That is expected if retention deleted it or the queue was removed.
     fn on_missing(&self, queue: &Queue) -> io::Result<()> {
-        match queue.bounds().0 > self.next || queue.is_removed() {
-            true => Ok(()),
-            false => Err(io::Error::other(format!("no record at {} of {}", self.next, self.topic))),
+        if queue.bounds().0 > self.next || queue.is_removed() {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("no record at {} of {}", self.next, self.topic)))
         }
     }
 

@@ -189,9 +189,10 @@ fn log_damage_warning(unreadable: &[Unreadable], is_repaired: bool, has_hole: bo
     named.extend((unreadable.len() > MAX_LISTED).then(|| "and others listed in the broker's log".to_owned()));
     named.extend(has_hole.then(|| "possibly the first or last ones of any queue".to_owned()));
     let affected = if named.is_empty() { "none that is in a queue".to_owned() } else { named.join(", ") };
-    let problem = match is_repaired {
-        true => "a range of the log was repaired after this broker's start, restart the broker to index it",
-        false => "no other replica has supplied a damaged range of the log",
+    let problem = if is_repaired {
+        "a range of the log was repaired after this broker's start, restart the broker to index it"
+    } else {
+        "no other replica has supplied a damaged range of the log"
     };
     format!("LogDamaged: {problem}; messages that cannot be read: {affected}")
 }

@@ -62,9 +62,10 @@ pub async fn run(
         let end_of_archive = ended.clone();
         let role = run_role(&broker, generation, pending.is_some(), port.as_ref(), ended);
         let archive = async {
-            match is_master {
-                true => archive::master::run(&broker, pending, end_of_archive).await,
-                false => archive::serving::watch(&broker, end_of_archive).await,
+            if is_master {
+                archive::master::run(&broker, pending, end_of_archive).await
+            } else {
+                archive::serving::watch(&broker, end_of_archive).await
             }
         };
         let (next, (), ()) = tokio::join!(until_next, role, archive);

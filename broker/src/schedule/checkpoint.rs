@@ -170,9 +170,10 @@ pub fn partition_point(queue: &Queue, is_before: impl Fn(&Entry) -> bool) -> io:
     while low < high {
         let middle = low.midpoint(high);
         queue.entries(middle, 1, true, &mut one)?;
-        match one.pop().is_some_and(|entry| is_before(&entry)) {
-            true => low = middle + 1,
-            false => high = middle,
+        if one.pop().is_some_and(|entry| is_before(&entry)) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
     Ok(low)

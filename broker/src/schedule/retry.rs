@@ -52,9 +52,10 @@ pub fn original_topic<'r>(record: &Record<'r>, group: &str) -> &'r str {
 pub fn retry_properties(record: &Record<'_>, group: &str) -> String {
     let get = |name| properties::get(record.properties, name);
     let topic = original_topic(record, group);
-    let mut text = match get(names::RETRY_TOPIC) == Some(topic) {
-        true => record.properties.to_owned(),
-        false => properties::with(record.properties, names::RETRY_TOPIC, topic),
+    let mut text = if get(names::RETRY_TOPIC) == Some(topic) {
+        record.properties.to_owned()
+    } else {
+        properties::with(record.properties, names::RETRY_TOPIC, topic)
     };
     if get(names::ORIGIN_MESSAGE_ID).is_none_or(str::is_empty) {
         properties::push(&mut text, names::ORIGIN_MESSAGE_ID, &record.offset_msg_id());

@@ -91,9 +91,10 @@ impl Run {
         let mut high = self.blocks();
         while low < high {
             let middle = low.midpoint(high);
-            match self.block(store, middle)?.last().is_some_and(&is_before) {
-                true => low = middle + 1,
-                false => high = middle,
+            if self.block(store, middle)?.last().is_some_and(&is_before) {
+                low = middle + 1;
+            } else {
+                high = middle;
             }
         }
         Ok(low)

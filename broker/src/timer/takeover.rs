@@ -45,9 +45,10 @@ pub fn import(
                 Some((topic, _)) if is_revive_topic(topic) => on_pop(pending_record).map(|()| true),
                 _ => Ok(rolls.supersede(pending_record) || delivered.has(pending_record, timer.due_ms())?),
             })??;
-            match is_obsolete {
-                true => last_obsolete = last_obsolete.or(Some(timer.physical)),
-                false => pending.push(timer),
+            if is_obsolete {
+                last_obsolete = last_obsolete.or(Some(timer.physical));
+            } else {
+                pending.push(timer)
             }
         }
     }

@@ -48,9 +48,10 @@ pub fn with_checks(half: &str, checks: usize) -> Cow<'_, str> {
 /// Returns the properties that a checker or a consumer sees after `checks` checks.
 pub fn for_clients(half: &str, checks: usize) -> Cow<'_, str> {
     let counted = with_checks(half, checks);
-    match half.contains(names::TRANSACTION_SENDER) {
-        true => properties::without(&counted, names::TRANSACTION_SENDER).into(),
-        false => counted,
+    if half.contains(names::TRANSACTION_SENDER) {
+        properties::without(&counted, names::TRANSACTION_SENDER).into()
+    } else {
+        counted
     }
 }
 

@@ -38,9 +38,10 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
         if listed.contains(&offset) {
             return Ok(());
         }
-        match delivered.has(half, half.store_timestamp)? {
-            true => obsolete.push(offset),
-            false => _ = open.insert(offset),
+        if delivered.has(half, half.store_timestamp)? {
+            obsolete.push(offset)
+        } else {
+            _ = open.insert(offset);
         }
         Ok(())
     })?;

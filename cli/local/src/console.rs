@@ -93,9 +93,10 @@ fn console_dir(model: &ClusterModel, layout: &HostLayout) -> PathBuf {
 fn args(model: &ClusterModel, layout: &HostLayout) -> Vec<OsString> {
     let cluster = model.manifest().name();
     let acl = &model.manifest().cluster().spec.acl;
-    let login: (&str, OsString) = match acl.is_enforced() {
-        true => ("--login", "users".into()),
-        false => ("--key-file", console_dir(model, layout).join("key").into()),
+    let login: (&str, OsString) = if acl.is_enforced() {
+        ("--login", "users".into())
+    } else {
+        ("--key-file", console_dir(model, layout).join("key").into())
     };
     let options = [
         ("-n", layout.name_servers(model).into()),

@@ -64,9 +64,10 @@ impl DocumentReconciler {
     pub async fn run(mut self, mut declared: watch::Receiver<Declared>, applied: watch::Sender<bool>) {
         loop {
             let wanted = declared.borrow_and_update().clone();
-            let again = match wanted.documents.declared.is_empty() && self.known.is_empty() {
-                true => Some(planner::documents::RESYNC),
-                false => self.reconcile(wanted).await,
+            let again = if wanted.documents.declared.is_empty() && self.known.is_empty() {
+                Some(planner::documents::RESYNC)
+            } else {
+                self.reconcile(wanted).await
             };
             if again.is_some() {
                 applied.send_replace(true);

@@ -79,9 +79,10 @@ impl ProgressReporter {
             let is_transfer = matches!(reason.as_deref(), Some("Restoring" | "Backfilling"));
             let is_new = before.is_none_or(|before| {
                 let is_due = now.as_second() - before.at.as_second() >= ARCHIVE_PROGRESS_INTERVAL_S;
-                let has_changed = match is_transfer {
-                    true => before.text != text,
-                    false => reason.is_some() && without_digits(&before.text) != without_digits(text),
+                let has_changed = if is_transfer {
+                    before.text != text
+                } else {
+                    reason.is_some() && without_digits(&before.text) != without_digits(text)
                 };
                 before.state != (role, reason.clone()) || (is_due && has_changed)
             });

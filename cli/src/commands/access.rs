@@ -298,9 +298,12 @@ impl Subject<'_> {
         let on = self
             .apply_on_masters(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true))
             .await
-            .map_err(|error| match format!("{error:#}").contains(UNKNOWN_RESOURCE) {
-                true => error.context("Mqtt: resources need Gantry brokers of version 0.2.0 or later"),
-                false => error,
+            .map_err(|error| {
+                if format!("{error:#}").contains(UNKNOWN_RESOURCE) {
+                    error.context("Mqtt: resources need Gantry brokers of version 0.2.0 or later")
+                } else {
+                    error
+                }
             })?;
         self.print_result(&format!("policy for {} set", policy.resource), &on, None)
     }
@@ -406,12 +409,13 @@ fn import(file: &Path, cluster: &str) -> anyhow::Result<()> {
     let import = plain_acl::import(&input(file)?, cluster)
         .map_err(|why| Failure::with_status(BAD_MANIFEST, format!("{}: {why}", file.display())))?;
     output::raw(import.yaml.as_bytes())?;
-    match import.findings.is_empty() {
-        true => Ok(()),
-        false => Err(Failure::with_status(
+    if import.findings.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::with_status(
             INCOMPLETE,
             format!("not carried over:{}", output::indented(&import.findings)),
-        )),
+        ))
     }
 }
 

@@ -109,11 +109,12 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             None => None,
         },
     };
-    let listener = match arguments.inherit_socket {
-        true => TcpListener::from_std(local::console::inherit()?)?,
-        false => TcpListener::bind(address)
+    let listener = if arguments.inherit_socket {
+        TcpListener::from_std(local::console::inherit()?)?
+    } else {
+        TcpListener::bind(address)
             .await
-            .with_context(|| format!("listen on {address} (--listen names another address)"))?,
+            .with_context(|| format!("listen on {address} (--listen names another address)"))?
     };
     let shutdown = Shutdown::on_signals().context("listen for signals")?;
     let key = match &options.login {

@@ -170,9 +170,10 @@ async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
 impl Summary {
     fn row(&self, group: &str) -> [String; 6] {
         let topics: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-        let sent_again = match self.read < self.letters {
-            true => format!("{} of {}", self.sent_again, self.read),
-            false => self.sent_again.to_string(),
+        let sent_again = if self.read < self.letters {
+            format!("{} of {}", self.sent_again, self.read)
+        } else {
+            self.sent_again.to_string()
         };
         [
             group.to_owned(),

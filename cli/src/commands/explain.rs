@@ -151,9 +151,10 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
     let events: Vec<Event> = kubernetes.list("events", &ListParams::default().limit(MAX_EVENTS)).await?;
     let classes: Option<Vec<StorageClass>> =
         kubernetes.list_everywhere("storage classes", &ListParams::default()).await?;
-    let others = match explain::waits_for_others(&cluster) {
-        true => kubernetes.clusters_where_allowed().await?,
-        false => Vec::new(),
+    let others = if explain::waits_for_others(&cluster) {
+        kubernetes.clusters_where_allowed().await?
+    } else {
+        Vec::new()
     };
     // Skip unreadable clusters, such as those written by another operator version: they must not prevent this
     // explanation.

@@ -262,9 +262,10 @@ fn header_lines(described: &GroupDescription, members: &Members) -> Vec<String> 
 }
 
 fn settings_text(settings: &SubscriptionGroupConfig) -> String {
-    let mut text = match settings.consume_enable {
-        true => format!("{} retries, then the dead-letter queue", settings.retry_max_times),
-        false => "consumption is disabled".to_owned(),
+    let mut text = if settings.consume_enable {
+        format!("{} retries, then the dead-letter queue", settings.retry_max_times)
+    } else {
+        "consumption is disabled".to_owned()
     };
     if !settings.consume_broadcast_enable {
         text.push_str("; broadcasting is disabled");

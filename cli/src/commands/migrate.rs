@@ -151,9 +151,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             // Always declare the final registration: an interrupted run may have left an edit that the brokers have not
             // applied yet.
             runner.ends_with = Some(if *undo { Registration::Unregistered } else { Registration::ReadWrite });
-            match undo {
-                false => runner.run(&[], join::decide).await,
-                true => runner.run(&[Side::New], join::decide_undo).await,
+            if *undo {
+                runner.run(&[Side::New], join::decide_undo).await
+            } else {
+                runner.run(&[], join::decide).await
             }
         }
         Stage::Drain { undo } if is_ordered => {

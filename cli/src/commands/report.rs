@@ -166,9 +166,10 @@ impl Report {
             ));
             self.add_logs(kubernetes, &format!("{directory}/{name}"), pod, lines).await?;
         }
-        match self.missing.is_empty() {
-            true => Ok(()),
-            false => self.add("missing.txt", Ok(format!("{}\n", self.missing.join("\n")).into_bytes())),
+        if self.missing.is_empty() {
+            Ok(())
+        } else {
+            self.add("missing.txt", Ok(format!("{}\n", self.missing.join("\n")).into_bytes()))
         }
     }
 

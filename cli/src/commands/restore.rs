@@ -241,9 +241,10 @@ fn print(request: &RestoreTopic<'_>, jobs: &[Job], format: Format) -> anyhow::Re
             &json!({ "topic": request.topic, "target": request.target, "groups": groups }),
         )?);
     }
-    let mut rows = match request.stranded {
-        true => table(["BROKER GROUP", "RESULT", "SENT", "ALREADY THERE", "NOT SENT"], 2),
-        false => table(["BROKER GROUP", "RESULT", "STATE AT", "MESSAGES", "CONSUMER GROUPS"], 3),
+    let mut rows = if request.stranded {
+        table(["BROKER GROUP", "RESULT", "SENT", "ALREADY THERE", "NOT SENT"], 2)
+    } else {
+        table(["BROKER GROUP", "RESULT", "STATE AT", "MESSAGES", "CONSUMER GROUPS"], 3)
     };
     for Job { group, progress: job, .. } in jobs {
         let result = match job.state {
@@ -252,12 +253,11 @@ fn print(request: &RestoreTopic<'_>, jobs: &[Job], format: Format) -> anyhow::Re
             RestoreState::Absent => "nothing to restore",
             _ => "failed",
         };
-        let cells = match request.stranded {
-            true => [job.messages, job.duplicates, job.unchecked + job.pending].map(|n| n.to_string()),
-            false => {
-                let at = job.time_ms.map_or("-".to_owned(), time::format);
-                [at, job.messages.to_string(), job.consumer_groups.to_string()]
-            }
+        let cells = if request.stranded {
+            [job.messages, job.duplicates, job.unchecked + job.pending].map(|n| n.to_string())
+        } else {
+            let at = job.time_ms.map_or("-".to_owned(), time::format);
+            [at, job.messages.to_string(), job.consumer_groups.to_string()]
         };
         rows.add_row([group.name.clone(), result.to_owned()].into_iter().chain(cells));
     }

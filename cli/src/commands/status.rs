@@ -48,9 +48,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match target::resolve(&arguments.target, arguments.name.as_ref())? {
         Target::NameServer { address, cluster } => {
             let routes = Routes::new(Connections::new(arguments.target.login.options()?), &address);
-            match arguments.watch {
-                true => watch(&routes, cluster.as_deref(), arguments.output).await,
-                false => by_name_server(&routes, cluster.as_deref(), arguments.output).await?.print(),
+            if arguments.watch {
+                watch(&routes, cluster.as_deref(), arguments.output).await
+            } else {
+                by_name_server(&routes, cluster.as_deref(), arguments.output).await?.print()
             }
         }
         Target::Kubernetes { name, kube_options } => {

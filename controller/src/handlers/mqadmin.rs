@@ -110,13 +110,16 @@ pub fn clean(
         }
         let known = view.group.members.iter().filter(|(member, _)| named.contains(member));
         known
-            .map(|(&member, it)| match liveness.is_down(view, member) {
-                true => Ok(ControllerCommand::Forget {
-                    group: group.clone(),
-                    member,
-                    store_id: it.store_id.clone(),
-                }),
-                false => Err(admin_commands::member_alive_error(group, member)),
+            .map(|(&member, it)| {
+                if liveness.is_down(view, member) {
+                    Ok(ControllerCommand::Forget {
+                        group: group.clone(),
+                        member,
+                        store_id: it.store_id.clone(),
+                    })
+                } else {
+                    Err(admin_commands::member_alive_error(group, member))
+                }
             })
             .collect()
     })??;

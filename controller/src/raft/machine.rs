@@ -53,9 +53,10 @@ impl Machine {
         let written = self.disk.write(move |write| {
             // A newer snapshot from the leader may have been stored while this one was being built.
             let stored: Option<AppliedState> = get(&write.open_table(META)?, "snapshot")?;
-            match stored.is_some_and(|stored| stored.meta.last_log_id > applied.meta.last_log_id) {
-                true => Ok(()),
-                false => put(write, "snapshot", &applied),
+            if stored.is_some_and(|stored| stored.meta.last_log_id > applied.meta.last_log_id) {
+                Ok(())
+            } else {
+                put(write, "snapshot", &applied)
             }
         });
         written.await.map_err(|e| StorageIOError::write_snapshot(None, &e))?;

@@ -42,11 +42,10 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
         return Err(format!("brokerId={member}: allowed is less than {MAX_MEMBERS}"));
     }
     let Some(group) = state.groups.get(name) else {
-        return match state.groups.len() < MAX_GROUPS {
-            true => Ok(()),
-            false => {
-                Err(format!("{name}: {MAX_GROUPS} groups are known already; remove those that were deleted"))
-            }
+        return if state.groups.len() < MAX_GROUPS {
+            Ok(())
+        } else {
+            Err(format!("{name}: {MAX_GROUPS} groups are known already; remove those that were deleted"))
         };
     };
     if let Some(known) = group.members.get(member).filter(|known| known.store_id != *store_id) {

@@ -99,13 +99,11 @@ impl<'a> Client<'a> {
     fn decide_filter(&self, filter: &str, decide: impl Fn(&str) -> Option<Decision>) -> Option<Decision> {
         let depth = |filter: &str| filter.split('/').count();
         let entries = self.permissions.entries();
-        let lengths = match filter.ends_with('#') {
-            true => {
-                let deepest =
-                    entries.clone().filter_map(|entry| entry.pattern.mqtt_filter()).map(depth).max();
-                (depth(filter) - 1).max(1)..=deepest.unwrap_or(0).max(depth(filter)) + 1
-            }
-            false => depth(filter)..=depth(filter),
+        let lengths = if filter.ends_with('#') {
+            let deepest = entries.clone().filter_map(|entry| entry.pattern.mqtt_filter()).map(depth).max();
+            (depth(filter) - 1).max(1)..=deepest.unwrap_or(0).max(depth(filter)) + 1
+        } else {
+            depth(filter)..=depth(filter)
         };
         let allowed = entries.filter(|e| e.decision == Decision::Allow && e.applies(Actions::SUB, self.from));
         let mut found = None;

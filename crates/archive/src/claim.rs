@@ -111,12 +111,13 @@ impl Identity {
 /// [`Error::Mismatch`]: it keeps serving, and writes nothing to the archive.
 pub fn decide_serving(state: &State, record: &Record, me: &Identity) -> Result<Serving> {
     let Some(current) = state.ownership() else {
-        return match me.is_primary() {
-            true => Ok(Serving::Begin),
-            false => Err(Error::Mismatch(format!(
+        return if me.is_primary() {
+            Ok(Serving::Begin)
+        } else {
+            Err(Error::Mismatch(format!(
                 "the archive is empty, and this cluster has messages of its own; set the primary to this site, {}",
                 me.site
-            ))),
+            )))
         };
     };
     let served = match record.archive {

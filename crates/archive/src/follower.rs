@@ -56,9 +56,10 @@ impl Follower {
     ) -> Result<u64> {
         let target = self.target(group, state, goal.time_ms).await?;
         let Target { timeline, end, snapshot } = target;
-        let start = match goal.is_copy {
-            true => target.start_with_history(self.history_ms, replica.segment_bytes()),
-            false => snapshot.needed,
+        let start = if goal.is_copy {
+            target.start_with_history(self.history_ms, replica.segment_bytes())
+        } else {
+            snapshot.needed
         };
         self.align(group, state, target, replica, start).await?;
         if self.installed.as_ref() != Some(&snapshot.name) {

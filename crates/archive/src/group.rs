@@ -152,9 +152,10 @@ impl Group {
 
     /// Creates an object whose name no one else uses.
     pub async fn put(&self, name: &str, content: Bytes) -> Result<()> {
-        match self.create(name, content).await? {
-            true => Ok(()),
-            false => Err(Error::damaged(&self.path(name), "differs from what was uploaded")),
+        if self.create(name, content).await? {
+            Ok(())
+        } else {
+            Err(Error::damaged(&self.path(name), "differs from what was uploaded"))
         }
     }
 

@@ -83,9 +83,10 @@ pub fn needs_escape(character: char) -> bool {
 pub fn one_line(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
-        match needs_escape(character) {
-            true => escaped.extend(character.escape_default()),
-            false => escaped.push(character),
+        if needs_escape(character) {
+            escaped.extend(character.escape_default())
+        } else {
+            escaped.push(character)
         }
     }
     escaped

@@ -55,9 +55,10 @@ impl Message {
             return Err("a property name is empty or contains U+0001 or U+0002, which separate properties");
         }
         let mut values = self.properties.iter().map(|(_, value)| value).chain(&self.tag).chain(&self.keys);
-        match values.any(|value| value.contains(properties::ENTRY_END as char)) {
-            true => Err("the tag, a key or a property value contains U+0002, which separates properties"),
-            false => Ok(()),
+        if values.any(|value| value.contains(properties::ENTRY_END as char)) {
+            Err("the tag, a key or a property value contains U+0002, which separates properties")
+        } else {
+            Ok(())
         }
     }
 
@@ -150,10 +151,8 @@ impl ReceivedMessage {
 
     fn from_record(record: &Record<'_>, broker_name: &str) -> Self {
         let stored_body = Bytes::copy_from_slice(record.body);
-        let content = match record.intact() {
-            true => decompress(&stored_body, record.sys_flag),
-            false => Err(WRONG_CHECKSUM),
-        };
+        let content =
+            if record.intact() { decompress(&stored_body, record.sys_flag) } else { Err(WRONG_CHECKSUM) };
         let (body, damage) = match content {
             Ok(body) => (body, None),
             Err(problem) => (stored_body.clone(), Some(problem)),

@@ -89,9 +89,10 @@ pub async fn register_encoded(
     let call = Call { client, code: RequestCode::REGISTER_BROKER, timeout: REGISTER_TIMEOUT };
     let response = call.send_checked(&header, body).await?;
     let reply: RegisterBrokerReply<'_> = call.reply(&response)?;
-    let order_topics = match response.body.is_empty() {
-        true => KvTable::default(),
-        false => KvTable::decode(&response.body).map_err(|error| call.unreadable(error))?,
+    let order_topics = if response.body.is_empty() {
+        KvTable::default()
+    } else {
+        KvTable::decode(&response.body).map_err(|error| call.unreadable(error))?
     };
     Ok(Registered {
         ha_server_addr: reply.ha_server_addr.map(Cow::into_owned),

@@ -81,9 +81,10 @@ pub fn is_in_internal_topic(stored: &ReceivedMessage) -> bool {
 
 /// Returns the topic that a record is stored in or, if it is pending, will be delivered to.
 pub(crate) fn real_topic(stored: &ReceivedMessage) -> Option<&str> {
-    match PENDING_TOPICS.contains(&stored.topic.as_str()) {
-        true => stored.property(names::REAL_TOPIC).filter(|topic| !topic.is_empty()),
-        false => Some(&stored.topic),
+    if PENDING_TOPICS.contains(&stored.topic.as_str()) {
+        stored.property(names::REAL_TOPIC).filter(|topic| !topic.is_empty())
+    } else {
+        Some(&stored.topic)
     }
 }
 

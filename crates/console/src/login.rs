@@ -80,12 +80,13 @@ impl Login {
             },
             Login::Users => {
                 let user = Credentials::new(form.required("user")?, password);
-                match brokers_accept(routes, &user).await.map_err(unavailable)? {
-                    true => Ok(Some(user)),
-                    false => Err(unauthorized(t!(
+                if brokers_accept(routes, &user).await.map_err(unavailable)? {
+                    Ok(Some(user))
+                } else {
+                    Err(unauthorized(t!(
                         "the user or the password is wrong, or the user is disabled",
                         "用户名或密码错误，或该用户已被禁用"
-                    ))),
+                    )))
                 }
             }
         }

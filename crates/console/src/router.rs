@@ -318,9 +318,10 @@ impl Exchange<'_> {
     }
 
     fn render(&self, status: StatusCode, json: &Value, html: Markup) -> Response {
-        let mut response = match self.wants_json() {
-            true => respond("application/json", format!("{json}\n")),
-            false => respond("text/html; charset=utf-8", controls::neutralize(html)),
+        let mut response = if self.wants_json() {
+            respond("application/json", format!("{json}\n"))
+        } else {
+            respond("text/html; charset=utf-8", controls::neutralize(html))
         };
         *response.status_mut() = status;
         with_header(response, VARY, "Accept, Accept-Language, Cookie")

@@ -37,9 +37,10 @@ impl LoadBalancers {
         socket.set_nodelay(true)?;
         let peer = socket.peer_addr()?;
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-        let addr = match self.networks.contains(peer.ip()) {
-            true => take_proxy_header(socket).await?.unwrap_or(peer),
-            false => peer,
+        let addr = if self.networks.contains(peer.ip()) {
+            take_proxy_header(socket).await?.unwrap_or(peer)
+        } else {
+            peer
         };
         let source = if self.are_trusted { addr.ip() } else { peer.ip() };
         let first = peek(socket, &mut [0]).await?[0];

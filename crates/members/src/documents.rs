@@ -240,9 +240,10 @@ impl MasterState {
             let acls: BTreeMap<_, _> = acls.into_iter().map(|acl| (acl.subject.clone(), acl)).collect();
             for info in users::list_users(&self.client, TIMEOUT).await? {
                 let user = wire::user(&info, acls.get(&subject(&info.username)));
-                match user.is_super && info.password.is_none() {
-                    true => _ = tables.built_in.insert(Entity::new(Kind::User, &info.username)),
-                    false => _ = tables.users.insert(info.username, user),
+                if user.is_super && info.password.is_none() {
+                    _ = tables.built_in.insert(Entity::new(Kind::User, &info.username));
+                } else {
+                    _ = tables.users.insert(info.username, user);
                 }
             }
         }

@@ -185,14 +185,15 @@ fn operator_findings(input: &ExplainInput, now: Timestamp) -> Vec<Finding> {
 /// its own.
 fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
     let finalizers: Vec<&str> = cluster.finalizers.iter().map(String::as_str).collect();
-    let remedy = match cluster.finalizers.contains(FINALIZER) {
-        true => format!(
+    let remedy = if cluster.finalizers.contains(FINALIZER) {
+        format!(
             "{check_pods}; a running or reinstalled operator deletes the cluster within seconds. Only if no operator will run again: \
              kubectl patch rktmq NAME -n {} --type merge -p '{{\"metadata\":{{\"finalizers\":null}}}}' deletes it immediately; its \
              volumes are retained",
             cluster.namespace
-        ),
-        false => "the controllers that added these finalizers must remove them".to_owned(),
+        )
+    } else {
+        "the controllers that added these finalizers must remove them".to_owned()
     };
     Finding {
         what: "deletionTimestamp".to_owned(),

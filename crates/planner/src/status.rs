@@ -79,9 +79,10 @@ pub(crate) fn status(
     let all_run = outcome.rollout.total > 0 && outcome.rollout.outdated == 0 && ran;
     let settled = all_run && outcome.rejections.is_empty() && !desired.is_paused();
     ClusterStatus {
-        observed_generation: match is_observed(desired, outcome) {
-            true => Some(observed.cluster.generation),
-            false => before.observed_generation,
+        observed_generation: if is_observed(desired, outcome) {
+            Some(observed.cluster.generation)
+        } else {
+            before.observed_generation
         },
         conditions,
         version: if settled { Some(version.clone()) } else { before.version.clone() },
@@ -132,9 +133,10 @@ fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> Br
         in_sync_members: groups.iter().map(|group| to_i32(group.in_sync.len())).sum(),
         next_group_index: to_i32(outcome.records.next),
         mqtt_home_group: mqtt_home_group(desired, outcome),
-        durability: match outcome.records.groups.keys().any(|group| desired.needs_migration(*group)) {
-            true => desired.observed.cluster.status.brokers.durability.clone(),
-            false => Some(durability(desired).to_owned()),
+        durability: if outcome.records.groups.keys().any(|group| desired.needs_migration(*group)) {
+            desired.observed.cluster.status.brokers.durability.clone()
+        } else {
+            Some(durability(desired).to_owned())
         },
         group_statuses: groups,
     }

@@ -285,10 +285,8 @@ mod tests {
                 "\\ud83d\\ude00",
                 "\\ud83d",
             ];
-            let pieces = (0..random.below(5)).map(|_| match random.one_in(12) {
-                true => *random.pick(&rare),
-                false => *random.pick(&usual),
-            });
+            let pieces = (0..random.below(5))
+                .map(|_| if random.one_in(12) { *random.pick(&rare) } else { *random.pick(&usual) });
             format!("\"{}\"", pieces.collect::<String>())
         };
         let fields = Vec::from_iter((0..random.below(6)).map(|_| {

@@ -93,9 +93,10 @@ struct OwnedFields {
 
 impl OwnedFields {
     fn get(&self) -> ExtFields<'_> {
-        match self.is_json {
-            true => str::from_utf8(&self.bytes).map_or(ExtFields::None, ExtFields::Json),
-            false => ExtFields::Binary(&self.bytes),
+        if self.is_json {
+            str::from_utf8(&self.bytes).map_or(ExtFields::None, ExtFields::Json)
+        } else {
+            ExtFields::Binary(&self.bytes)
         }
     }
 }

@@ -256,9 +256,8 @@ impl SyncSet {
         if before.is_empty() {
             return None;
         }
-        let needs_report = |member, slave: &Slave| match before.contains(member) {
-            true => unclean.contains(member),
-            false => slave.joining,
+        let needs_report = |member, slave: &Slave| {
+            if before.contains(member) { unclean.contains(member) } else { slave.joining }
         };
         let caught_up = self
             .slaves
@@ -301,9 +300,10 @@ impl SyncSet {
         if in_sync < min_in_sync {
             return Err(Stalled::TooFew { in_sync, min_in_sync });
         }
-        match self.needs_lease() && self.lease_until.is_none_or(|until| now >= until) {
-            true => Err(Stalled::NoLease),
-            false => Ok(()),
+        if self.needs_lease() && self.lease_until.is_none_or(|until| now >= until) {
+            Err(Stalled::NoLease)
+        } else {
+            Ok(())
         }
     }
 

@@ -97,9 +97,10 @@ fn parse_lines(
             logical.push_str(lines.next().unwrap_or_default().1.trim_start());
         }
         // UTF-16 has a zero byte next to every ASCII character.
-        let pair = match logical.contains('\0') {
-            true => Err("the file is UTF-16 or binary; save it as UTF-8"),
-            false => parse(&logical),
+        let pair = if logical.contains('\0') {
+            Err("the file is UTF-16 or binary; save it as UTF-8")
+        } else {
+            parse(&logical)
         };
         pairs.push(pair.map_err(|problem| SyntaxError { line: index + 1, problem })?);
     }

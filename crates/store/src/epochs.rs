@@ -101,9 +101,10 @@ impl Epochs {
 /// Removes the epochs that start at or after the log's end, because the next record may belong to an older epoch.
 /// Durable on return.
 pub(crate) fn end_at(recorded: &MetaFile<Epochs>, disk: &dyn Disk, dir: &Path, end: u64) -> io::Result<()> {
-    match recorded.update(disk, |epochs| Ok::<_, io::Error>(epochs.end_at(end)))? {
-        true => disk.sync_dir(dir),
-        false => Ok(()),
+    if recorded.update(disk, |epochs| Ok::<_, io::Error>(epochs.end_at(end)))? {
+        disk.sync_dir(dir)
+    } else {
+        Ok(())
     }
 }
 
@@ -155,10 +156,7 @@ impl Store {
         &self,
         edit: impl FnOnce(&mut Epochs) -> Result<bool, EpochError>,
     ) -> Result<(), EpochError> {
-        match self.epochs.update(&*self.disk, edit)? {
-            true => Ok(self.sync_dir(&self.config.dir)?),
-            false => Ok(()),
-        }
+        if self.epochs.update(&*self.disk, edit)? { Ok(self.sync_dir(&self.config.dir)?) } else { Ok(()) }
     }
 }
 

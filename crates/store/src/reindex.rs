@@ -128,9 +128,12 @@ impl Store {
         let recovery_context = self.recovery_context();
         let recovered =
             recover::recover(&recovery_context, &self.config, &self.dropped).map_err(io::Error::other);
-        let done = recovered.and_then(|found| match found.end == tail.write {
-            true => self.install_recovered(found, &mut tail),
-            false => Err(io::Error::other(format!("its files end at {}, not at {}", found.end, tail.write))),
+        let done = recovered.and_then(|found| {
+            if found.end == tail.write {
+                self.install_recovered(found, &mut tail)
+            } else {
+                Err(io::Error::other(format!("its files end at {}, not at {}", found.end, tail.write)))
+            }
         });
         done.inspect_err(|e| self.fail(format!("index the log again: {e}")))?;
         self.truncations.fetch_add(1, Ordering::AcqRel);

@@ -132,9 +132,10 @@ impl Store {
 
     /// Records a clean shutdown. The whole log must be durable.
     pub(crate) fn record_clean_shutdown(&self) -> io::Result<()> {
-        match self.unclean_shutdown.is_own.load(Ordering::Relaxed) {
-            true => self.update_run_state(|last| last.map(|last| RunState { safe: true, ..last.clone() })),
-            false => Ok(()),
+        if self.unclean_shutdown.is_own.load(Ordering::Relaxed) {
+            self.update_run_state(|last| last.map(|last| RunState { safe: true, ..last.clone() }))
+        } else {
+            Ok(())
         }
     }
 

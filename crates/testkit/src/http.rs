@@ -39,9 +39,10 @@ pub fn admin(port: u16, token: &str, request: &str, body: &str) -> Result<String
     };
     let response = exchange().map_err(|e| format!("{request} at port {port}: {e}"))?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
-    match head.starts_with("HTTP/1.1 200 ") {
-        true => Ok(body.to_owned()),
-        false => Err(format!("{}: {body}", head.lines().next().unwrap_or_default())),
+    if head.starts_with("HTTP/1.1 200 ") {
+        Ok(body.to_owned())
+    } else {
+        Err(format!("{}: {body}", head.lines().next().unwrap_or_default()))
     }
 }
 

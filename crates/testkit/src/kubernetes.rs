@@ -164,9 +164,10 @@ impl Store {
             }
         }
         let mut object = stored.clone();
-        match is_status {
-            true => object["status"] = sent["status"].clone(),
-            false => merge(&mut object, sent),
+        if is_status {
+            object["status"] = sent["status"].clone();
+        } else {
+            merge(&mut object, sent)
         }
         self.admission.inspect(|mutate| mutate(&mut object));
         (200, if object == *stored { object } else { self.write(path, object) })

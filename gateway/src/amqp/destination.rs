@@ -136,9 +136,10 @@ pub async fn put(
     if !is_expected && (!settings.flag(key::live::autoCreateTopicEnable.name) || topic == DEFAULT_TOPIC) {
         return Ok(false);
     }
-    let queues = match topic.starts_with(DLQ_PREFIX) || topic == JMS_REPLY_TOPIC {
-        true => 1,
-        false => settings.number(key::defaultTopicQueueNums.name).unwrap_or(QUEUES).min(QUEUES),
+    let queues = if topic.starts_with(DLQ_PREFIX) || topic == JMS_REPLY_TOPIC {
+        1
+    } else {
+        settings.number(key::defaultTopicQueueNums.name).unwrap_or(QUEUES).min(QUEUES)
     };
     let (queues, perm) = (queues.to_string(), (perm::READ | perm::WRITE).to_string());
     let fields = [("topic", topic), ("readQueueNums", &queues), ("writeQueueNums", &queues), ("perm", &perm)];

@@ -316,11 +316,10 @@ impl<M> Endpoint<M> {
         };
         let start =
             [Raw(name.raw), UInt(link.handle), Bool(!link.is_outgoing), Raw(settle_mode.raw), UByte(0)];
-        let rest = match link.is_outgoing {
-            true => [local_terminus, Raw(target.raw), Null, Null, UInt(0), Null],
-            false => {
-                [Raw(source.raw), local_terminus, Null, Null, Null, ULong(self.limits.message_size as u64)]
-            }
+        let rest = if link.is_outgoing {
+            [local_terminus, Raw(target.raw), Null, Null, UInt(0), Null]
+        } else {
+            [Raw(source.raw), local_terminus, Null, Null, Null, ULong(self.limits.message_size as u64)]
         };
         frame::encode(&mut self.output, link.channel, code::ATTACH, &[&start[..], &rest].concat(), &[]);
         link.stage = Stage::Attached;

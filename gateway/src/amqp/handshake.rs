@@ -202,9 +202,10 @@ async fn on_open(open: Value<'_>, login: Login) -> Result<Opened, Error> {
         InvalidField,
         "the client id has more than {MAX_CLIENT_ID} bytes"
     );
-    let client_id_guard = match desired.has(SOLE_CONNECTION) {
-        true => Some(client_id::claim(&login.peer.gateway, login.user().unwrap_or(""), &client_id).await?),
-        false => None,
+    let client_id_guard = if desired.has(SOLE_CONNECTION) {
+        Some(client_id::claim(&login.peer.gateway, login.user().unwrap_or(""), &client_id).await?)
+    } else {
+        None
     };
     Ok(Opened {
         login,

@@ -294,9 +294,10 @@ impl Running {
         let is_first = is_joining && self.sources.is_empty();
         let mut brokers = Vec::from_iter(route.readable());
         brokers.retain(|broker| !self.missing_queues(route, broker).is_empty());
-        match is_first {
-            true => brokers = gateway.outages.prefer_responsive(brokers),
-            false => brokers.retain(|broker| !gateway.outages.is_unresponsive(broker)),
+        if is_first {
+            brokers = gateway.outages.prefer_responsive(brokers);
+        } else {
+            brokers.retain(|broker| !gateway.outages.is_unresponsive(broker))
         }
         let enter = |broker| Box::pin(self.enter(group, route, broker, is_first)) as Call<'_, _>;
         let entered = match gateway.outages.call_available(brokers, enter).await {

@@ -76,9 +76,10 @@ pub async fn open(
     let receiver = match (request, own) {
         (Request::Create { is_topic }, _) => {
             let address = create(gateway).await?;
-            let queue = match is_topic {
-                true => None,
-                false => Some(Arc::new(subscribe(&address, Selector::default(), Arc::default()).await?)),
+            let queue = if is_topic {
+                None
+            } else {
+                Some(Arc::new(subscribe(&address, Selector::default(), Arc::default()).await?))
             };
             return Ok(Role::Temporary(Destination { address, queue }));
         }

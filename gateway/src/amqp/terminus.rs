@@ -68,9 +68,12 @@ impl Terminus {
         let [name, _, is_receiver, _, _, source, target, .., desired] = attach.fields::<13>();
         // The link names of one subscription differ only after a `|`.
         let name = name.text().and_then(|name| name.split('|').next()).unwrap_or("");
-        let group = |prefix: &str, capabilities: Value<'_>| match capabilities.has("global") {
-            true => group(prefix, &escape(name)),
-            false => group(prefix, &format!("{}%%{}", escape(client_id), escape(name))),
+        let group = |prefix: &str, capabilities: Value<'_>| {
+            if capabilities.has("global") {
+                group(prefix, &escape(name))
+            } else {
+                group(prefix, &format!("{}%%{}", escape(client_id), escape(name)))
+            }
         };
         match (is_receiver.is_true(), source.descriptor, target.descriptor) {
             (true, Some(code::SOURCE), _) => read_source(source, group),

@@ -214,15 +214,10 @@ async fn open(
     if let Some(will) = &will {
         login.authorize_mqtt_publish(&will.message.name, &client_id)?;
     }
-    let requested_expiry_s = match encoder.is_v5 {
-        true => connect.properties.session_expiry_interval.unwrap_or(0),
-        false => {
-            if connect.clean_start {
-                0
-            } else {
-                u32::MAX
-            }
-        }
+    let requested_expiry_s = if encoder.is_v5 {
+        connect.properties.session_expiry_interval.unwrap_or(0)
+    } else {
+        if connect.clean_start { 0 } else { u32::MAX }
     };
     let key = SessionKey { client_id: client_id.to_string(), user: login.user().unwrap_or("").to_owned() };
     let given_user = connect.username.as_deref().filter(|user| user.len() <= frontend::users::MAX_USER_NAME);

@@ -86,9 +86,10 @@ impl Frame<'_> {
                 "the properties have {size} bytes, the limit is {MAX_CONTROL}"
             );
         }
-        match is_v5 {
-            true => self.read::<v5::Header>().map_err(rejection),
-            false => upgrade(self.read::<v3::Header>().map_err(|error| rejection(error.into()))?),
+        if is_v5 {
+            self.read::<v5::Header>().map_err(rejection)
+        } else {
+            upgrade(self.read::<v3::Header>().map_err(|error| rejection(error.into()))?)
         }
     }
 

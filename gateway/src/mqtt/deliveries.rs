@@ -174,11 +174,12 @@ impl<'a> Deliveries<'a> {
         }
         let used = self.in_flight.len();
         let has_room = used < self.session.window && used + self.backlog.postponed() < ROUND_ENTRIES;
-        let next = match self.is_outbox_held() {
-            true => self.backlog.pop(has_room),
-            false => outbox
+        let next = if self.is_outbox_held() {
+            self.backlog.pop(has_room)
+        } else {
+            outbox
                 .pop_if(|next| !self.backlog.retry_before(&next.message) && (has_room || next.qos == 0))
-                .map(|delivery| (delivery, None)),
+                .map(|delivery| (delivery, None))
         };
         let Some((delivery, repeated_id)) = next else {
             if has_room && !self.is_outbox_held() {

@@ -166,9 +166,10 @@ impl<'a> Inbound<'a> {
             let mut sizes = messages.iter().map(|(_, next)| next.size - OVERHEAD);
             let reserved;
             (reserved, *delay) = throttle.reserve_batch(&mut sizes);
-            match self.is_closing {
-                true => sizes.for_each(|size| throttle.on_sent(size)),
-                false => count = messages.get(reserved).map_or(fitting, |(index, _)| *index),
+            if self.is_closing {
+                sizes.for_each(|size| throttle.on_sent(size))
+            } else {
+                count = messages.get(reserved).map_or(fitting, |(index, _)| *index);
             }
         }
         let round = Vec::from_iter(self.waiting.drain(..count));

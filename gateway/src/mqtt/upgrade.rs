@@ -29,9 +29,10 @@ pub struct HttpError {
 pub fn decide(input: &[u8], origins: &str) -> Result<Option<Upgrade>, HttpError> {
     let Some((request_size, request)) = Request::try_parse(&input[..input.len().min(MAX_REQUEST)])? else {
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return match input.len() < MAX_REQUEST {
-            true => Ok(None),
-            false => Err(HttpError::new(status, format_args!("the request has over {MAX_REQUEST} bytes"))),
+        return if input.len() < MAX_REQUEST {
+            Ok(None)
+        } else {
+            Err(HttpError::new(status, format_args!("the request has over {MAX_REQUEST} bytes")))
         };
     };
     let mut accepted = create_response(&request)?;

@@ -37,9 +37,10 @@ pub fn handle(
     }
     let Some(mut route) = find(server, listener, request, &live) else {
         let topic = request.topic.clone().into_owned();
-        return Err(match now.saturating_duration_since(server.started) < REGISTRATION_GRACE {
-            true => ResponseError::TopicNotKnownYet(topic),
-            false => ResponseError::TopicUnknown(topic),
+        return Err(if now.saturating_duration_since(server.started) < REGISTRATION_GRACE {
+            ResponseError::TopicNotKnownYet(topic)
+        } else {
+            ResponseError::TopicUnknown(topic)
         });
     };
     if live.order_message_enable {

@@ -244,9 +244,8 @@ impl Routes {
             None => {}
         }
         let before = self.live.get(address);
-        let superseded = before.and_then(|live| match live.connection == registration.connection {
-            true => live.superseded,
-            false => Some(live.connection),
+        let superseded = before.and_then(|live| {
+            if live.connection == registration.connection { live.superseded } else { Some(live.connection) }
         });
         let live = LiveBroker {
             registered_at: before.map_or(now, |live| live.registered_at),

@@ -52,11 +52,10 @@ impl DocumentReconciler {
             sleep(POLL_INTERVAL).await;
         }
         let client = &self.clusters.observer.client;
-        let apis: Vec<Api<PartialObjectMeta<Secret>>> = match self.namespaces.is_empty() {
-            true => vec![Api::all(client.clone())],
-            false => {
-                self.namespaces.iter().map(|namespace| Api::namespaced(client.clone(), namespace)).collect()
-            }
+        let apis: Vec<Api<PartialObjectMeta<Secret>>> = if self.namespaces.is_empty() {
+            vec![Api::all(client.clone())]
+        } else {
+            self.namespaces.iter().map(|namespace| Api::namespaced(client.clone(), namespace)).collect()
         };
         let config = watcher::Config::default().timeout(LONG_WATCH_TIMEOUT.as_secs() as u32);
         let watch = |api| watcher::watcher(api, config.clone()).default_backoff().boxed();

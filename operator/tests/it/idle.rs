@@ -40,9 +40,10 @@ struct Limits {
 
 /// A debug build is slower and has more code, so it is charged the 16 MiB of an optimized build.
 fn limits() -> Limits {
-    match cfg!(debug_assertions) && std::env::var_os(PROGRAM).is_none() {
-        true => Limits { p99: 0.25, memory: 50, code: 16 },
-        false => Limits { p99: 0.1, memory: 50, code: 0 },
+    if cfg!(debug_assertions) && std::env::var_os(PROGRAM).is_none() {
+        Limits { p99: 0.25, memory: 50, code: 16 }
+    } else {
+        Limits { p99: 0.1, memory: 50, code: 0 }
     }
 }
 

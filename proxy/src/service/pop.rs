@@ -231,10 +231,11 @@ impl Pop {
         index: usize,
     ) -> Result<InFlightMessage> {
         let (record, is_lite) = (stored.record, self.group.lite_parent().is_some());
-        let (receipt, prior_deliveries) = match is_lite {
-            true => Receipt::popped_lite(reply, broker, &record, index)
-                .ok_or_else(|| ResponseError::internal("the broker sent no offset in the lite topic"))?,
-            false => Receipt::popped(reply, broker, &record),
+        let (receipt, prior_deliveries) = if is_lite {
+            Receipt::popped_lite(reply, broker, &record, index)
+                .ok_or_else(|| ResponseError::internal("the broker sent no offset in the lite topic"))?
+        } else {
+            Receipt::popped(reply, broker, &record)
         };
         (stored.record.reconsume_times, stored.record.queue_offset) =
             (prior_deliveries, receipt.handle.queue_offset as i64);

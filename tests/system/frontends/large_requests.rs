@@ -37,9 +37,10 @@ async fn every_field_of_every_rpc_stays_within_the_memory_of_a_proxy() {
             let mut calls = JoinSet::new();
             for (path, is_repeated) in some {
                 let size = limit - 100 - random.below(limit / 8);
-                let innermost = match is_repeated {
-                    true => field(path[0], b"").repeat(size / 2),
-                    false => field(path[0], &vec![b'a'; size >> random.below(6)]),
+                let innermost = if *is_repeated {
+                    field(path[0], b"").repeat(size / 2)
+                } else {
+                    field(path[0], &vec![b'a'; size >> random.below(6)])
                 };
                 let request = path[1..].iter().fold(innermost, |inner, number| field(*number, &inner));
                 let body = [&[0][..], &(request.len() as u32).to_be_bytes(), &request].concat();

@@ -93,9 +93,10 @@ fn cut_and_heal(group: &Group, ledger: &Ledger, sync: bool) {
     let (sent, late) = (ledger.sent(), ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT));
     group.cut();
     until("sends beside a cut link", || {
-        let noticed = match sync {
-            true => ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT) > late,
-            false => ledger.sent() > sent + 200,
+        let noticed = if sync {
+            ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT) > late
+        } else {
+            ledger.sent() > sent + 200
         };
         noticed.then_some(())
     });

@@ -49,11 +49,10 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
                 );
                 return Err(Failure(why));
             }
-            match is_pending {
-                true => {
-                    pending.extend(properties::get(record.properties, names::UNIQ_KEY).map(str::to_owned))
-                }
-                false => blocking(|| send_one(broker, job, &record))?,
+            if is_pending {
+                pending.extend(properties::get(record.properties, names::UNIQ_KEY).map(str::to_owned))
+            } else {
+                blocking(|| send_one(broker, job, &record))?
             }
         }
         job.progress.lock().read_bytes += object.bytes;

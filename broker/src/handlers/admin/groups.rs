@@ -87,9 +87,12 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
             );
             return Err(ResponseError::invalid(remark));
         }
-        broker.edit_group(&r.group, |group| match readable {
-            true => _ = group.forbidden_topics.remove(&*r.topic),
-            false => _ = group.forbidden_topics.insert(r.topic.to_string()),
+        broker.edit_group(&r.group, |group| {
+            if readable {
+                _ = group.forbidden_topics.remove(&*r.topic);
+            } else {
+                _ = group.forbidden_topics.insert(r.topic.to_string());
+            }
         })?;
     }
     let readable =

@@ -125,8 +125,9 @@ fn retain(records: &mut Vec<Vec<u8>>, keep: impl Fn(&Record<'_>) -> bool) {
 /// Returns the record at a physical offset.
 pub fn view(request: Request<'_>, r: &ViewMessage) -> Result<Vec<u8>, ResponseError> {
     // A joining slave names no topic. It compares its last record, whose topic may have been deleted since.
-    match r.topic.is_none() && request.may_be_slave() {
-        true => by_offset::unchecked(request.broker, r.offset),
-        false => by_offset::message(request.broker, r.offset),
+    if r.topic.is_none() && request.may_be_slave() {
+        by_offset::unchecked(request.broker, r.offset)
+    } else {
+        by_offset::message(request.broker, r.offset)
     }
 }

@@ -132,9 +132,10 @@ fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> Rep
     };
     let is_in_set = group.set.contains(&failover.member) && !group.unclean.contains(&failover.member);
     // `minInSyncReplicas` can keep dead members in the set, so membership alone proves nothing about a new process.
-    let ready = match is_in_set && failover.is_known_caught_up() {
-        true => Ok(()),
-        false => link.readiness().and(Err("not in the sync state set".to_owned())),
+    let ready = if is_in_set && failover.is_known_caught_up() {
+        Ok(())
+    } else {
+        link.readiness().and(Err("not in the sync state set".to_owned()))
     };
     ReplicaState { master_lost: is_lost.then_some(group.epoch), ..ReplicaState::new(route, ready) }
 }

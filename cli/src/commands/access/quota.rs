@@ -76,9 +76,10 @@ impl Arguments {
 }
 
 pub(super) async fn run(subject: &Subject<'_>, arguments: &Arguments) -> anyhow::Result<()> {
-    match Quota::ALL.into_iter().any(|quota| arguments.value(quota).is_some()) {
-        true => set(subject, arguments).await,
-        false => show(subject).await,
+    if Quota::ALL.into_iter().any(|quota| arguments.value(quota).is_some()) {
+        set(subject, arguments).await
+    } else {
+        show(subject).await
     }
 }
 

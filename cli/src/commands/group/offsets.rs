@@ -156,9 +156,10 @@ fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyh
 
 fn outcome(group: &str, plan: &Plan, dry_run: bool) -> String {
     let (again, skipped) = (count(plan.replayed(), "message"), plan.skipped());
-    match dry_run {
-        true => format!("{again} would be redelivered, {skipped} skipped; nothing is changed"),
-        false => format!("consumer group {group} is reset: {again} will be redelivered, {skipped} skipped"),
+    if dry_run {
+        format!("{again} would be redelivered, {skipped} skipped; nothing is changed")
+    } else {
+        format!("consumer group {group} is reset: {again} will be redelivered, {skipped} skipped")
     }
 }
 

@@ -13,9 +13,10 @@ use super::{acl, check, join, ordered};
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     copy_missing(snapshot, options, Side::Old).unwrap_or_else(|| {
         let left = stranded(snapshot, options, Side::Old);
-        let but = match left.is_empty() {
-            true => String::new(),
-            false => format!(", except {} (gantry migrate check says why)", abbreviate_list(left)),
+        let but = if left.is_empty() {
+            String::new()
+        } else {
+            format!(", except {} (gantry migrate check says why)", abbreviate_list(left))
         };
         Step::Done(format!(
             "The new cluster has all topics and consumer groups{but}.\nNext: gantry migrate join"

@@ -112,9 +112,10 @@ impl Stopwatch {
         let Step::After(condition, then) = step else { return step };
         let since = before.filter(|(before, _)| *before == condition).map(|(_, since)| since);
         self.0 = Some((condition.clone(), since.unwrap_or(ended)));
-        match since.is_some_and(|since| began.duration_since(since) >= condition.time) {
-            true => *then,
-            false => Step::After(condition, then),
+        if since.is_some_and(|since| began.duration_since(since) >= condition.time) {
+            *then
+        } else {
+            Step::After(condition, then)
         }
     }
 }

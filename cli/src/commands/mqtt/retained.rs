@@ -43,11 +43,12 @@ pub async fn run(home: &Home, arguments: &Arguments, format: Format) -> anyhow::
 }
 
 fn filter(text: &str) -> Result<String, &'static str> {
-    match mqtt::is_filter(text) {
-        true => Ok(text.to_owned()),
-        false => Err(
+    if mqtt::is_filter(text) {
+        Ok(text.to_owned())
+    } else {
+        Err(
             "give a topic filter such as 'home/+/state' or 'home/#': + and # are whole levels, and # is the last",
-        ),
+        )
     }
 }
 

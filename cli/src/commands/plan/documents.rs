@@ -27,9 +27,10 @@ pub fn compare(before: &Documents, after: &Documents, report: &mut Report) {
     }
     for (entity, document) in old.iter().filter(|(entity, _)| !new.contains_key(entity)) {
         report.objects.push(object(document, Change::Removed, Vec::new()));
-        report.notes.push(match document.reclaims() {
-            true => format!("{entity} is deleted with its custom resource: reclaimPolicy is Delete"),
-            false => format!("{entity} is kept on the brokers without its custom resource"),
+        report.notes.push(if document.reclaims() {
+            format!("{entity} is deleted with its custom resource: reclaimPolicy is Delete")
+        } else {
+            format!("{entity} is kept on the brokers without its custom resource")
         });
     }
     for name in BTreeSet::from_iter(before.secrets.keys().chain(after.secrets.keys())) {

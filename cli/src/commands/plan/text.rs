@@ -18,15 +18,16 @@ const CONTEXT: usize = 40;
 /// Formats a report.
 pub fn text(report: &Report) -> String {
     let [created, changed, removed] = count(&report.objects);
-    let mut out = match report.is_empty() {
-        true => format!("{}: nothing to do\n", report.cluster),
-        false => format!(
+    let mut out = if report.is_empty() {
+        format!("{}: nothing to do\n", report.cluster)
+    } else {
+        format!(
             "{}: {} changed; {created} to create, {changed} to change, {removed} to remove; {}, {}\n",
             report.cluster,
             plural(report.fields.len(), "field"),
             plural(report.restarts.len(), "restart"),
             plural(report.write_pauses.len(), "write pause")
-        ),
+        )
     };
     section(&mut out, "Fields", fields(report));
     section(&mut out, "Objects", objects(&report.objects));

@@ -82,9 +82,10 @@ impl Input {
     pub fn open(path: &Path, arguments: &Arguments) -> anyhow::Result<Input> {
         let is_stdin = path == Path::new("-");
         let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
-        let source: Box<dyn Read + Send> = match is_stdin {
-            true => Box::new(io::stdin()),
-            false => Box::new(File::open(path).with_context(|| format!("open {name}"))?),
+        let source: Box<dyn Read + Send> = if is_stdin {
+            Box::new(io::stdin())
+        } else {
+            Box::new(File::open(path).with_context(|| format!("open {name}"))?)
         };
         let metadata = std::fs::metadata(if is_stdin { Path::new("/dev/stdin") } else { path }).ok();
         ensure!(

@@ -109,11 +109,10 @@ fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
     let run = |command| gantry().args([command, "-n", &place.name_server()]).output().unwrap();
     until("status and explain to report both", || {
         let [status, explain] = ["status", "explain"].map(run);
-        match status.stderr.starts_with(expected.as_bytes())
-            && explain.stdout.starts_with(b"dev: it is ready")
-        {
-            true => Ok(()),
-            false => Err(format!("{status:?} {explain:?}")),
+        if status.stderr.starts_with(expected.as_bytes()) && explain.stdout.starts_with(b"dev: it is ready") {
+            Ok(())
+        } else {
+            Err(format!("{status:?} {explain:?}"))
         }
     });
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));

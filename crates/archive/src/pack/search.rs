@@ -274,9 +274,10 @@ impl Reader {
         let (mut low, mut high) = (0, packs.len());
         while low < high {
             let middle = (low + high) / 2;
-            match self.row(&packs[middle], scope, queue).await?.is_none_or(|row| is_before(&row)) {
-                true => low = middle + 1,
-                false => high = middle,
+            if self.row(&packs[middle], scope, queue).await?.is_none_or(|row| is_before(&row)) {
+                low = middle + 1;
+            } else {
+                high = middle;
             }
         }
         Ok(&packs[low..])

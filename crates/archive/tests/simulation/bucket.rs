@@ -136,9 +136,12 @@ impl World {
             fate = *self.random.pick(&[Fate::Lost, Fate::Unanswered, Fate::Late, Fate::Conflicts]);
         }
         let is_slow = is_exposed && self.faults.contains(&Fault::SlowRequests);
-        let mut delay = || match is_slow && self.random.percent(10) {
-            true => Duration::from_millis(*self.random.pick(&[30, 30, 30, 700, 700, 700, 4_000, 59_000])),
-            false => Duration::ZERO,
+        let mut delay = || {
+            if is_slow && self.random.percent(10) {
+                Duration::from_millis(*self.random.pick(&[30, 30, 30, 700, 700, 700, 4_000, 59_000]))
+            } else {
+                Duration::ZERO
+            }
         };
         (fate, delay(), delay())
     }

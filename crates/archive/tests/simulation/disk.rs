@@ -89,9 +89,10 @@ impl Replica for Handle {
     fn append(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
         let world = &mut *self.world();
         let disk = &mut world.brokers[self.id].disk;
-        let verified = match at == disk.end() {
-            true => world.ledger.verify(at, bytes, disk.tip),
-            false => Err(format!("it continues at {at}, but ends at {}", disk.end())),
+        let verified = if at == disk.end() {
+            world.ledger.verify(at, bytes, disk.tip)
+        } else {
+            Err(format!("it continues at {at}, but ends at {}", disk.end()))
         };
         let ids = match verified {
             Ok(ids) => ids,

@@ -204,15 +204,16 @@ fn edited(
 
 fn preview(group: &str, steps: &[Step], is_new: bool) -> Preview {
     let brokers = pluralize(steps.len() as i64, t!("broker group", "个 Broker 组"));
-    let (title, effect) = match is_new {
-        true => (
+    let (title, effect) = if is_new {
+        (
             t!("Create consumer group {group}", "创建消费者组 {group}"),
             t!("The consumer group is created on {brokers}.", "将在 {brokers}上创建该消费者组。"),
-        ),
-        false => (
+        )
+    } else {
+        (
             t!("Change consumer group {group}", "修改消费者组 {group}"),
             t!("The consumer group is changed on {brokers}.", "将在 {brokers}上修改该消费者组。"),
-        ),
+        )
     };
     let risks = risks(steps);
     let row = |(broker, before, after): &Step| {

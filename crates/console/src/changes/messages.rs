@@ -159,12 +159,10 @@ async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Su
     preview.with_work(async move {
         let (mut outcomes, mut is_stopped) = (Vec::new(), false);
         for message in &messages {
-            let result = match is_stopped {
-                true => Err(Problem::upstream(t!(
-                    "not tried, because a broker failed",
-                    "Broker 出错，未尝试发送"
-                ))),
-                false => send_copy(&reader, &search, message, is_group_only).await,
+            let result = if is_stopped {
+                Err(Problem::upstream(t!("not tried, because a broker failed", "Broker 出错，未尝试发送")))
+            } else {
+                send_copy(&reader, &search, message, is_group_only).await
             };
             // Stop after a broker error, because every further message would wait for the same timeout.
             is_stopped = result.as_ref().is_err_and(|problem| problem.status.is_server_error());

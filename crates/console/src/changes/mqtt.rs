@@ -30,9 +30,12 @@ pub async fn delete_session(ctx: &RequestContext) -> Result<Change> {
         }
     };
     preview(title, effects.into_iter().flatten().collect()).with_work(async move {
-        let result = home.delete_session(&key).await.map(|existed| match existed {
-            true => t!("deleted", "已删除"),
-            false => t!("it had already ended", "会话此前已结束"),
+        let result = home.delete_session(&key).await.map(|existed| {
+            if existed {
+                t!("deleted", "已删除")
+            } else {
+                t!("it had already ended", "会话此前已结束")
+            }
         });
         vec![Outcome::of(Text::verbatim(&home.group.name), result)]
     })

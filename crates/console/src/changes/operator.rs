@@ -88,12 +88,13 @@ async fn load_resource(ctx: &RequestContext) -> Result<(Rc<dyn Kubernetes>, Rc<R
 async fn check_super(session: &Session) -> Result<()> {
     let Some(viewer) = &session.user else { return Ok(()) };
     session.reader.invalidate();
-    match session.reader.users().await?.users.iter().any(|user| user.name == viewer.user && user.is_super) {
-        true => Ok(()),
-        false => Err(Problem::forbidden(t!(
+    if session.reader.users().await?.users.iter().any(|user| user.name == viewer.user && user.is_super) {
+        Ok(())
+    } else {
+        Err(Problem::forbidden(t!(
             "only super users restart a cluster, and {user} is not one",
             "只有超级用户才能重启集群，{user} 不是超级用户",
             user = viewer.user
-        ))),
+        )))
     }
 }

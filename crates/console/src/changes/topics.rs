@@ -61,12 +61,10 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
         steps.push((broker, before, after));
     }
     let Some((.., first)) = steps.first() else {
-        return Err(Problem::conflict(match is_new {
-            true => t!(
-                "topic {topic} exists already; change it on its page",
-                "主题 {topic} 已存在，请在其页面中修改"
-            ),
-            false => t!("topic {topic} does not exist", "主题 {topic} 不存在"),
+        return Err(Problem::conflict(if is_new {
+            t!("topic {topic} exists already; change it on its page", "主题 {topic} 已存在，请在其页面中修改")
+        } else {
+            t!("topic {topic} does not exist", "主题 {topic} 不存在")
         }));
     };
     let yaml = format!(
@@ -82,15 +80,16 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
         t!("set these lines there:\n{yaml}", "请在其中设置以下内容：\n{yaml}"),
     )?;
     let brokers = pluralize(steps.len() as i64, t!("broker group", "个 Broker 组"));
-    let (title, effect) = match is_new {
-        true => (
+    let (title, effect) = if is_new {
+        (
             t!("Create topic {topic}", "创建主题 {topic}"),
             t!("The topic is created on {brokers}.", "将在 {brokers}上创建该主题。"),
-        ),
-        false => (
+        )
+    } else {
+        (
             t!("Change topic {topic}", "修改主题 {topic}"),
             t!("The topic is changed on {brokers}.", "将在 {brokers}上修改该主题。"),
-        ),
+        )
     };
     let mut effects = vec![effect];
     let existing = steps.iter().filter_map(|(_, before, after)| Some((before.as_ref()?, after)));

@@ -64,21 +64,22 @@ pub async fn put(ctx: &RequestContext) -> Result<Change> {
             "没有任何修改；请填写密码、类型或状态"
         )));
     }
-    let (title, effect) = match exists {
-        true => (
+    let (title, effect) = if exists {
+        (
             t!("Change user {name} ({set})", "修改用户 {name}（{set}）"),
             t!(
                 "This takes effect immediately, also for clients that are connected.",
                 "立即生效，对已连接的客户端同样有效。"
             ),
-        ),
-        false => (
+        )
+    } else {
+        (
             t!("Create user {name} ({set})", "创建用户 {name}（{set}）"),
             t!(
                 "A super user may do everything; others need permissions.",
                 "超级用户拥有全部权限，普通用户需要授权。"
             ),
-        ),
+        )
     };
     let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await;
     on_all_masters(ctx, title, effect, exists, put).await

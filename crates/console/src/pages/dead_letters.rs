@@ -93,9 +93,8 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
     let list = html! { section.card.wide { (rows) (older(ctx, &found)) } };
     let export =
         html! { @if !letters.is_empty() { (export_link(&format!("?topic={}", encode(&dlq_topic(group))))) } };
-    let html = match ctx.may_change() {
-        false => html! { .actions { (export) } (list) },
-        true => change(
+    let html = if ctx.may_change() {
+        change(
             ctx,
             "resend-letters",
             &[("group", group)],
@@ -107,7 +106,9 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
                 (export)
                 (list)
             },
-        ),
+        )
+    } else {
+        html! { .actions { (export) } (list) }
     };
     let letters = letters.iter().map(|(letter, sent)| json!({ "message": letter, "sent_again": sent }));
     Ok(Page::snapshot(

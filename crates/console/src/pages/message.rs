@@ -34,12 +34,10 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
         "trace": trace,
         "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
     });
-    let resend = match topic.starts_with(protocol::names::DLQ_PREFIX) {
-        true => super::dead_letters::resend_buttons(
-            t!("Resend to this consumer group…", "重发给该消费者组…"),
-            false,
-        ),
-        false => html! { button { (t!("Resend…", "重新发送…")) } },
+    let resend = if topic.starts_with(protocol::names::DLQ_PREFIX) {
+        super::dead_letters::resend_buttons(t!("Resend to this consumer group…", "重发给该消费者组…"), false)
+    } else {
+        html! { button { (t!("Resend…", "重新发送…")) } }
     };
     let html = html! {
         .actions {

@@ -192,9 +192,10 @@ fn pager(ctx: &RequestContext, field: &str, next: Option<&str>) -> Markup {
 }
 
 fn connection(session: &SessionSummary) -> Markup {
-    match session.is_connected {
-        true => badge(Tone::Good, t!("Connected", "在线")),
-        false => badge(Tone::Plain, t!("Offline", "离线")),
+    if session.is_connected {
+        badge(Tone::Good, t!("Connected", "在线"))
+    } else {
+        badge(Tone::Plain, t!("Offline", "离线"))
     }
 }
 

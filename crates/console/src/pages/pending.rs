@@ -144,9 +144,10 @@ fn summarize(by_broker: &BTreeMap<String, Open>) -> OpenSummary<'_> {
         }
     }
     if !by_broker.values().any(|open| *open == Open::NoMaster) {
-        match by_broker.values().any(|open| matches!(open, Open::AtMost(1..))) {
-            true => summary.at_most = Some(sum),
-            false => summary.open = Some(sum),
+        if by_broker.values().any(|open| matches!(open, Open::AtMost(1..))) {
+            summary.at_most = Some(sum);
+        } else {
+            summary.open = Some(sum);
         }
     }
     summary.oldest.sort_by_key(|listed| listed.time_ms);

@@ -103,12 +103,13 @@ impl Reader {
 }
 
 pub fn check_filter(filter: &str) -> Result<()> {
-    match mqtt::is_filter(filter) {
-        true => Ok(()),
-        false => Err(Problem::invalid(t!(
+    if mqtt::is_filter(filter) {
+        Ok(())
+    } else {
+        Err(Problem::invalid(t!(
             "the topic filter is {filter:?}; + and # must be whole levels, and # the last, as in a/+/b/#",
             "主题过滤器的值为 {filter:?}；+ 和 # 必须独占一个层级，且 # 只能位于末尾，例如 a/+/b/#"
-        ))),
+        )))
     }
 }
 

@@ -41,9 +41,10 @@ pub struct SettingArguments {
 const RUN: &str = "run";
 
 fn parse_word(word: &str) -> Result<String, &'static str> {
-    match word == RUN || word.contains('=') {
-        true => Ok(word.to_owned()),
-        false => Err("expected `run` or KEY=VALUE; to read a file of settings, use -c FILE"),
+    if word == RUN || word.contains('=') {
+        Ok(word.to_owned())
+    } else {
+        Err("expected `run` or KEY=VALUE; to read a file of settings, use -c FILE")
     }
 }
 

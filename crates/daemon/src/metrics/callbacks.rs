@@ -78,9 +78,10 @@ impl Families<'_> {
         values(&mut |labels, value| {
             let common = self.common_labels.iter().map(|(name, value)| (*name, value.as_str()));
             let labels: Vec<_> = common.chain(labels.iter().copied()).collect();
-            let one = match labels.is_empty() {
-                true => encode(&mut family, value),
-                false => family.encode_family(&labels).and_then(|mut to| encode(&mut to, value)),
+            let one = if labels.is_empty() {
+                encode(&mut family, value)
+            } else {
+                family.encode_family(&labels).and_then(|mut to| encode(&mut to, value))
             };
             self.result = self.result.and(one);
         });

@@ -49,9 +49,10 @@ impl Certificates {
             (ClientAuthMode::Optional, Some(trusted)) => Some(ClientAuth::Optional(trusted)),
             (ClientAuthMode::Optional | ClientAuthMode::None, _) => Some(ClientAuth::None),
         };
-        let trust = match settings.verifies_servers {
-            true => client.authorities().cloned().map(Trust::Only),
-            false => Some(Trust::Any),
+        let trust = if settings.verifies_servers {
+            client.authorities().cloned().map(Trust::Only)
+        } else {
+            Some(Trust::Any)
         };
         Policy {
             mode: settings.mode,

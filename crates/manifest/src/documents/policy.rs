@@ -38,9 +38,10 @@ pub fn check_resource(resource: &str) -> Result<(), &'static str> {
 /// The actions that apply.
 pub fn check_action(resource: &str, action: &str) -> Result<(), &'static str> {
     let is_messaging = ["Pub", "Sub", "All"].iter().any(|known| known.eq_ignore_ascii_case(action));
-    match is_messaging || !resource.starts_with("Mqtt:") {
-        true => Ok(()),
-        false => Err("the actions of an Mqtt: resource can only be Pub, Sub or All"),
+    if is_messaging || !resource.starts_with("Mqtt:") {
+        Ok(())
+    } else {
+        Err("the actions of an Mqtt: resource can only be Pub, Sub or All")
     }
 }
 
@@ -49,10 +50,7 @@ pub fn check_action(resource: &str, action: &str) -> Result<(), &'static str> {
 /// # Errors
 /// A description of the expected format.
 pub fn check_source(source: &str) -> Result<(), &'static str> {
-    match is_network(source) {
-        true => Ok(()),
-        false => Err("must be an IP address or a CIDR range, such as 10.0.0.0/8"),
-    }
+    if is_network(source) { Ok(()) } else { Err("must be an IP address or a CIDR range, such as 10.0.0.0/8") }
 }
 
 pub(super) fn is_name_character(letter: char) -> bool {

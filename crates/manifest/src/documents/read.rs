@@ -138,9 +138,10 @@ fn check_names(document: &Document, problems: &mut Problems) {
         }
         _ => return,
     };
-    match name == document.name {
-        true => problems.reject("metadata.name", name, format!("{why}, unless {field} is set")),
-        false => problems.reject(&field, name, why),
+    if name == document.name {
+        problems.reject("metadata.name", name, format!("{why}, unless {field} is set"))
+    } else {
+        problems.reject(&field, name, why)
     }
 }
 

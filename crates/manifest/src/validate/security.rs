@@ -53,11 +53,10 @@ fn check_issuer(tls: &Tls) -> Option<Problem> {
     ];
     let (field, kind, given) =
         fields.into_iter().find(|(_, kind, given)| (issuer.kind == *kind) != *given)?;
-    let text = match given {
-        true => {
-            format!("only with type {kind:?}, and the type is {:?}; remove it, or set the type", issuer.kind)
-        }
-        false => format!("required with type {kind:?}"),
+    let text = if given {
+        format!("only with type {kind:?}, and the type is {:?}; remove it, or set the type", issuer.kind)
+    } else {
+        format!("required with type {kind:?}")
     };
     Some(Problem::plain(&format!("spec.tls.issuer.{field}"), text))
 }

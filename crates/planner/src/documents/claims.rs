@@ -141,9 +141,10 @@ pub(super) fn admit(input: &PlanInput) -> (Claims, Vec<Result<(), Rejection>>) {
         admissions[index] = admit_one(input, &claims, document, managers.get(&entity).copied())
             .and_then(|()| usage.reserve(document));
         if admissions[index].is_ok() && document.is_managed() {
-            match input.is_foreign(document) {
-                true => claims.0.insert(entity.clone(), document.namespace.clone()),
-                false => claims.0.remove(&entity),
+            if input.is_foreign(document) {
+                claims.0.insert(entity.clone(), document.namespace.clone())
+            } else {
+                claims.0.remove(&entity)
             };
             managers.insert(entity, document);
         }

@@ -119,12 +119,13 @@ fn may_shrink(comparison: &mut Comparison<'_>, spec: &TopicSpec) -> bool {
         return true;
     }
     comparison.outcome.status.draining_since = Some(format!("{since:.0}"));
-    let waits_for = match arrival_delay_elapsed {
-        true => "consumers have read them".to_owned(),
-        false => format!(
+    let waits_for = if arrival_delay_elapsed {
+        "consumers have read them".to_owned()
+    } else {
+        format!(
             "delayed messages can no longer arrive, {} after the change",
             format_duration(MAX_ARRIVAL_DELAY)
-        ),
+        )
     };
     let why = format!(
         "queues from {retained} on accept no new messages and stay readable until {waits_for}; force: true removes them now"

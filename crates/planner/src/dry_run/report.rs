@@ -276,12 +276,13 @@ fn describe_pvc_patch(initial: &Observed, claim: &str, patch: &serde_json::Value
     if let Some(size) = patch.pointer("/spec/resources/requests/storage").and_then(serde_json::Value::as_str)
     {
         let lower = parse_quantity(size) < parse_quantity(&before.requested);
-        return Some(match lower {
-            true => format!(
+        return Some(if lower {
+            format!(
                 "volume claim {claim} requests {size} instead of {}, which it never got",
                 before.requested
-            ),
-            false => format!("volume claim {claim} grows from {} to {size}", before.requested),
+            )
+        } else {
+            format!("volume claim {claim} grows from {} to {size}", before.requested)
         });
     }
     if let Some(class) = patch.pointer("/spec/volumeAttributesClassName").and_then(serde_json::Value::as_str)

@@ -320,9 +320,10 @@ impl Simulator {
     }
 
     fn is_master(&self, group: u32, pod: &str) -> bool {
-        let master = match self.members_of(group).any(|pod| pod.annotations.contains_key(CONTROLLER_MODE)) {
-            true => self.election(group).and_then(|election| election.master),
-            false => GroupMaster::FIXED.ordinal(),
+        let master = if self.members_of(group).any(|pod| pod.annotations.contains_key(CONTROLLER_MODE)) {
+            self.election(group).and_then(|election| election.master)
+        } else {
+            GroupMaster::FIXED.ordinal()
         };
         master.is_some() && ordinal_of(pod) == master
     }

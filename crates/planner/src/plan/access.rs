@@ -68,9 +68,10 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
     };
     let object = object(desired, &name, &json!(next));
     // Write the source Secrets first.
-    match decision.steps.is_empty() {
-        true => drop(decision.write(desired, object, entries, reason, event)),
-        false => decision.objects.push(object),
+    if decision.steps.is_empty() {
+        drop(decision.write(desired, object, entries, reason, event))
+    } else {
+        decision.objects.push(object)
     }
     decision
 }

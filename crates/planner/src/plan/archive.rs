@@ -95,11 +95,10 @@ pub(super) fn drain_standby(desired: &Desired, records: &Records, group: u32) ->
             reason => reason == Some(ArchiveReason::Standby),
         });
     let never_existed = reports(group).all(|report| report.claim.is_none());
-    match is_current && (is_abandoned || never_existed) {
-        true => Progress::Drained,
-        false => waiting(
-            "a standby removes it 10 minutes after the primary has; scaleIn.policy Force removes it now",
-        ),
+    if is_current && (is_abandoned || never_existed) {
+        Progress::Drained
+    } else {
+        waiting("a standby removes it 10 minutes after the primary has; scaleIn.policy Force removes it now")
     }
 }
 

@@ -36,9 +36,10 @@ pub(super) fn topology(
     let listed =
         configured(desired, "controllerPeers").and_then(|list| u32::try_from(list.split(';').count()).ok());
     // The remaining controllers must form a quorum on their own.
-    let peers = match (0..wanted).all(|ordinal| is_healthy(desired, members, ordinal)) {
-        true => wanted,
-        false => listed.unwrap_or(running).clamp(wanted, running),
+    let peers = if (0..wanted).all(|ordinal| is_healthy(desired, members, ordinal)) {
+        wanted
+    } else {
+        listed.unwrap_or(running).clamp(wanted, running)
     };
     let replicas = match desired.spec().stopped {
         true if members.has_brokers() => all.workload.set.map_or(all.workload.highest(), |set| set.replicas),

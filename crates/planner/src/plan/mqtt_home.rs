@@ -62,12 +62,11 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Wait
     let reject = |why: String| {
         Some(Waiting::blocked("InvalidSpec", format!("spec.gateway.config.{SETTING}: \"{wanted}\": {why}")))
     };
-    let known: BTreeSet<u32> = match records.groups.is_empty() {
+    let known: BTreeSet<u32> = if records.groups.is_empty() {
         // The next plan checks again, with the broker groups that this one records.
-        true => {
-            members.groups.keys().copied().chain(0..desired.spec().brokers.groups.unsigned_abs()).collect()
-        }
-        false => running_groups(&records).collect(),
+        members.groups.keys().copied().chain(0..desired.spec().brokers.groups.unsigned_abs()).collect()
+    } else {
+        running_groups(&records).collect()
     };
     let known: Vec<String> = known.into_iter().map(name).collect();
     if !known.iter().any(|name| name == wanted) {

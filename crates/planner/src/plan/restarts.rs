@@ -149,9 +149,12 @@ fn rollout_view(
         0 if controllers.is_some() => 0..desired.replicas_per_group(),
         replicas => 0..replicas,
     };
-    let reason = |pod: &ObservedPod, grows| match migrates {
-        true => Some(format!("{} restarts: mode Controller", pod.name)),
-        false => outdated::reason(pod, &template, grows),
+    let reason = |pod: &ObservedPod, grows| {
+        if migrates {
+            Some(format!("{} restarts: mode Controller", pod.name))
+        } else {
+            outdated::reason(pod, &template, grows)
+        }
     };
     let member = |ordinal: u32| {
         let pod = group.workload.pods.get(&ordinal).filter(|pod| !pod.terminating);
@@ -180,11 +183,12 @@ fn rollout_view(
     };
     rollout::Group {
         index,
-        master: match group.follows {
+        master: if group.follows {
             // Replicas of a standby are independent. The first one restarts last, like a fixed master.
-            true => GroupMaster::FIXED.ordinal(),
+            GroupMaster::FIXED.ordinal()
+        } else {
             // Without controllers the sync state set cannot shrink, so every write would wait for the restarting member.
-            false => group.master().ordinal().filter(|_| min_in_sync.is_none() || can_elect),
+            group.master().ordinal().filter(|_| min_in_sync.is_none() || can_elect)
         },
         min_in_sync: min_in_sync.and_then(|min_in_sync| usize::try_from(min_in_sync).ok()),
         successor: switches_over
@@ -336,9 +340,10 @@ pub(super) fn restart(
 
 pub(super) fn restart_step(pod: &ObservedPod, broken: bool, disruption: Disruption, reason: &str) -> Step {
     let (pod, uid, resource_version) = (pod.name.clone(), pod.uid.clone(), pod.resource_version.clone());
-    let action = match broken {
-        true => Action::DeletePod { pod, uid, resource_version },
-        false => Action::Evict { pod, uid, resource_version },
+    let action = if broken {
+        Action::DeletePod { pod, uid, resource_version }
+    } else {
+        Action::Evict { pod, uid, resource_version }
     };
     Step { action, disruption, reason: reason.to_owned(), event: Some("RestartRequired") }
 }

@@ -276,9 +276,10 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             group.index
         ),
         Some(since) if routes_refreshed_since(since.max(routes_since), rules) => {
-            match behind && ordinal == master {
-                true => format!("slaves of broker group {} still copy from its master", group.index),
-                false => return restart(Disruption::MemberLoss),
+            if behind && ordinal == master {
+                format!("slaves of broker group {} still copy from its master", group.index)
+            } else {
+                return restart(Disruption::MemberLoss);
             }
         }
         _ => format!("producers leave broker group {}", group.index),

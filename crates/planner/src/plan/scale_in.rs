@@ -53,9 +53,12 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     let timeout = if forced { drain.timeout.min(FORCED_DRAIN_TIMEOUT) } else { drain.timeout };
     let late = elapsed(drain.started, drain.now) > timeout;
     let waiting = |reason, phase, message: String| Progress::Waiting { reason, phase, message };
-    let until_timeout = |reason, phase, text: &str, remedy: &str| match late {
-        true => waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs())),
-        false => waiting(reason, phase, text.to_owned()),
+    let until_timeout = |reason, phase, text: &str, remedy: &str| {
+        if late {
+            waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs()))
+        } else {
+            waiting(reason, phase, text.to_owned())
+        }
     };
     let Some(since) = drain.read_only_since else {
         // A master that is down cannot be made read-only, and `Force` accepts the loss of its data. A ready master may
@@ -68,14 +71,15 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
              the data of a master that does not run",
             drain.unconfirmed
         );
-        return match drain.is_unresponsive {
-            true => until_timeout(
+        return if drain.is_unresponsive {
+            until_timeout(
                 "ObservationFailed",
                 "Requested",
                 "a broker does not respond to the operator",
                 &remedy,
-            ),
-            false => until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy),
+            )
+        } else {
+            until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy)
         };
     };
     if forced {

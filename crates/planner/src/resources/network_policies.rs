@@ -61,9 +61,10 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     let listeners = &desired.spec().listeners;
     let anyone = listeners.iter().any(|listener| listener.network_policy_peers.is_empty());
     let given: Vec<_> = listeners.iter().flat_map(|listener| listener.network_policy_peers.clone()).collect();
-    let clients = match anyone {
-        true => Vec::new(),
-        false => peers(&given, &with_stateless(desired, vec![own_group.clone(), operator(desired)])),
+    let clients = if anyone {
+        Vec::new()
+    } else {
+        peers(&given, &with_stateless(desired, vec![own_group.clone(), operator(desired)]))
     };
     let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
     let rules = vec![
@@ -94,9 +95,10 @@ fn with_stateless(desired: &Desired, mut own_pods: Vec<Value>) -> Vec<Value> {
 }
 
 fn peers(given: &[manifest::cluster::Object], own_pods: &[Value]) -> Vec<Value> {
-    match given.is_empty() {
-        true => Vec::new(),
-        false => given.iter().map(|peer| json!(peer)).chain(own_pods.iter().cloned()).collect(),
+    if given.is_empty() {
+        Vec::new()
+    } else {
+        given.iter().map(|peer| json!(peer)).chain(own_pods.iter().cloned()).collect()
     }
 }
 
@@ -111,10 +113,7 @@ fn operator(desired: &Desired) -> Value {
 /// Returns an ingress rule. Without peers it admits everyone.
 fn rule(ports: &[i32], peers: Vec<Value>) -> Value {
     let ports: Vec<Value> = ports.iter().map(|port| json!({ "port": port, "protocol": "TCP" })).collect();
-    match peers.is_empty() {
-        true => json!({ "ports": ports }),
-        false => json!({ "ports": ports, "from": peers }),
-    }
+    if peers.is_empty() { json!({ "ports": ports }) } else { json!({ "ports": ports, "from": peers }) }
 }
 
 fn policy(desired: &Desired, part: Part, name: &str, rules: Vec<Value>) -> Object {

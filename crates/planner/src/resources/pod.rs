@@ -106,8 +106,9 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
 
 fn pull_secrets(desired: &Desired) -> Vec<Value> {
     let named = &desired.spec().image.pull_secrets;
-    match named.is_empty() {
-        false => named.iter().map(|secret| json!({ "name": secret.name })).collect(),
-        true => desired.observed.operator.pull_secrets.iter().map(|name| json!({ "name": name })).collect(),
+    if named.is_empty() {
+        desired.observed.operator.pull_secrets.iter().map(|name| json!({ "name": name })).collect()
+    } else {
+        named.iter().map(|secret| json!({ "name": secret.name })).collect()
     }
 }

@@ -214,9 +214,12 @@ impl State {
         let group = message.group;
         let owner = group.and_then(|group| self.claims.get(&group)?.upgrade());
         let mut willing = self.waiting_inboxes.iter().enumerate().filter(|(_, id)| {
-            let is_own = |claim: &Claim| match inboxes.contains_key(&claim.inbox) {
-                true => claim.inbox == **id,
-                false => claim.session.is_some() && claim.session == inboxes[*id].session,
+            let is_own = |claim: &Claim| {
+                if inboxes.contains_key(&claim.inbox) {
+                    claim.inbox == **id
+                } else {
+                    claim.session.is_some() && claim.session == inboxes[*id].session
+                }
             };
             owner.as_deref().is_none_or(is_own) && accepts(inboxes, **id, message)
         });

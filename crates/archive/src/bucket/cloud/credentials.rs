@@ -36,9 +36,10 @@ impl Credentials {
             Provider::Google => (None, &[&[GOOGLE_KEY]]),
             Provider::Azure => (Some(AZURE_ACCOUNT), &[&[AZURE_KEY, AZURE_SAS]]),
         };
-        let (optional, required) = match location.workload_identity {
-            true => (optional.filter(|name| *name == AZURE_ACCOUNT), &[][..]),
-            false => (optional, required),
+        let (optional, required) = if location.workload_identity {
+            (optional.filter(|name| *name == AZURE_ACCOUNT), &[][..])
+        } else {
+            (optional, required)
         };
         let mut values = BTreeMap::new();
         for name in required.concat().into_iter().chain(optional) {
@@ -76,11 +77,10 @@ fn read_value(directory: Option<&Path>, name: &str) -> Result<Option<String>, St
     };
     // These values go into HTTP headers.
     let is_word = |value: &String| value.bytes().all(|byte| byte.is_ascii_graphic());
-    match name == GOOGLE_KEY || value.as_ref().is_none_or(is_word) {
-        true => Ok(value),
-        false => {
-            Err(format!("{name} contains a space, a line break or a non-ASCII character; copy it again"))
-        }
+    if name == GOOGLE_KEY || value.as_ref().is_none_or(is_word) {
+        Ok(value)
+    } else {
+        Err(format!("{name} contains a space, a line break or a non-ASCII character; copy it again"))
     }
 }
 

@@ -201,9 +201,10 @@ fn options<K: Copy>(
     keys: &[(&str, K)],
     identity: &[(&str, K)],
 ) -> Vec<(K, String)> {
-    match location.workload_identity {
-        true => identity.iter().filter_map(|(name, key)| Some((*key, variable(name)?))).collect(),
-        false => keys.iter().filter_map(|(name, key)| Some((*key, given.get(name)?.to_owned()))).collect(),
+    if location.workload_identity {
+        identity.iter().filter_map(|(name, key)| Some((*key, variable(name)?))).collect()
+    } else {
+        keys.iter().filter_map(|(name, key)| Some((*key, given.get(name)?.to_owned()))).collect()
     }
 }
 

@@ -79,9 +79,12 @@ async fn storage_without_conditional_writes_is_rejected_and_nothing_is_overwritt
     let before = storage.objects.lock().clone();
     let (ignoring, rejecting) = (storage.clone(), storage.clone());
     let ignoring = Server::start(move |request| ignoring.respond(request)).await;
-    let rejecting = Server::start(move |request| match request.headers().contains_key("if-none-match") {
-        true => error(501, "NotImplemented"),
-        false => rejecting.respond(request),
+    let rejecting = Server::start(move |request| {
+        if request.headers().contains_key("if-none-match") {
+            error(501, "NotImplemented")
+        } else {
+            rejecting.respond(request)
+        }
     });
     let credentials = credentials();
     for (server, evidence) in

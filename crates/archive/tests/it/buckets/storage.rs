@@ -97,9 +97,10 @@ fn list(request: &Request, objects: &BTreeMap<String, Bytes>, is_azure: bool) ->
     let rows: String = matching.by_ref().take(PAGE).map(row).collect();
     let tag = if is_azure { "NextMarker" } else { "NextContinuationToken" };
     let next = matching.next().map(|(name, _)| format!("<{tag}>{name}</{tag}>")).unwrap_or_default();
-    let body = match is_azure {
-        true => format!("<EnumerationResults><Blobs>{rows}</Blobs>{next}</EnumerationResults>"),
-        false => format!("<ListBucketResult>{rows}{next}</ListBucketResult>"),
+    let body = if is_azure {
+        format!("<EnumerationResults><Blobs>{rows}</Blobs>{next}</EnumerationResults>")
+    } else {
+        format!("<ListBucketResult>{rows}{next}</ListBucketResult>")
     };
     response(200, &[], body)
 }

@@ -157,10 +157,7 @@ fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChan
 }
 
 fn child_path(path: &str, name: &str) -> String {
-    match name.contains(['.', '/']) {
-        true => format!("{path}[\"{name}\"]"),
-        false => format!("{path}.{name}"),
-    }
+    if name.contains(['.', '/']) { format!("{path}[\"{name}\"]") } else { format!("{path}.{name}") }
 }
 
 #[cfg(test)]

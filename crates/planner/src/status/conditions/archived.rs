@@ -53,15 +53,12 @@ impl View<'_, '_> {
             return Some(state("False", "Restoring", restoring));
         }
         let group = self.active().find(|group| self.desired.follows(group.index.unsigned_abs()))?;
-        Some(match self.is_standby() {
-            true => state("False", "Standby", self.standby_message()),
-            false => {
-                let text = format!(
-                    "broker group {} is a standby, and others are not; see status.archive",
-                    group.index
-                );
-                state("False", "GroupWithoutMaster", text)
-            }
+        Some(if self.is_standby() {
+            state("False", "Standby", self.standby_message())
+        } else {
+            let text =
+                format!("broker group {} is a standby, and others are not; see status.archive", group.index);
+            state("False", "GroupWithoutMaster", text)
         })
     }
 

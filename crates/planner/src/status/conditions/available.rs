@@ -54,9 +54,10 @@ impl View<'_, '_> {
         if let Some(group) = active().find(|group| !is_writable(self.desired, group)) {
             let text = format!("broker group {} temporarily accepts no messages", group.index);
             // Other groups accept the messages while this group's master restarts.
-            return match active().any(|group| is_writable(self.desired, group)) {
-                true => state("True", "AllGroupsWritable", text),
-                false => state("False", "GroupWithoutMaster", text),
+            return if active().any(|group| is_writable(self.desired, group)) {
+                state("True", "AllGroupsWritable", text)
+            } else {
+                state("False", "GroupWithoutMaster", text)
             };
         }
         state("True", "AllGroupsWritable", "every broker group accepts messages")

@@ -42,9 +42,10 @@ impl View<'_, '_> {
                 "volumes have grown; file systems grow when pods restart",
             );
         }
-        match patches || !self.outcome.resizing.is_empty() {
-            true => state("False", "ResizePending", "volumes grow"),
-            false => state("True", "Matches", "volumes are as the manifest says"),
+        if patches || !self.outcome.resizing.is_empty() {
+            state("False", "ResizePending", "volumes grow")
+        } else {
+            state("True", "Matches", "volumes are as the manifest says")
         }
     }
 }

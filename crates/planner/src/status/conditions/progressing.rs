@@ -20,9 +20,10 @@ impl View<'_, '_> {
     fn progress(&self, skip_restarts: bool, skip_drains: bool) -> ConditionState {
         let outcome = self.outcome;
         if self.desired.spec().stopped && !outcome.waiting.iter().any(|waiting| waiting.blocked) {
-            return match self.groups.iter().any(|group| !group.members.is_empty()) {
-                true => state("True", "ScalingIn", "spec.stopped is true: pods stop"),
-                false => state("False", "Idle", "spec.stopped is true: no pod runs"),
+            return if self.groups.iter().any(|group| !group.members.is_empty()) {
+                state("True", "ScalingIn", "spec.stopped is true: pods stop")
+            } else {
+                state("False", "Idle", "spec.stopped is true: no pod runs")
             };
         }
         if let Some(text) = self.restoring().filter(|_| self.following_problem().is_none()) {

@@ -478,9 +478,10 @@ impl World {
             let is_owned =
                 |claim: &&ObservedPvc| claim.annotations.get(CLUSTER_UID) == Some(&self.cluster.uid);
             let left: Vec<&ObservedPvc> = self.claims.values().filter(is_owned).collect();
-            return match spec.deletion.policy == DeletionPolicy::Retain || left.is_empty() {
-                true => Ok(()),
-                false => Err(format!("volumes outlive their cluster: {left:?}")),
+            return if spec.deletion.policy == DeletionPolicy::Retain || left.is_empty() {
+                Ok(())
+            } else {
+                Err(format!("volumes outlive their cluster: {left:?}"))
             };
         }
         let groups = self.groups();

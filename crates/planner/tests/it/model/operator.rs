@@ -24,10 +24,8 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
     if world.is_deleted() && !faults {
         return Ok(true);
     }
-    let (manifest, observed) = match faults {
-        true => world.cached(random),
-        false => (world.manifest.clone(), world.observed(random, false)),
-    };
+    let (manifest, observed) =
+        if faults { world.cached(random) } else { (world.manifest.clone(), world.observed(random, false)) };
     let plan = planner::plan(&manifest, &observed, world.now);
     if manifest.cluster().spec.paused && !observed.cluster.deleting && !plan.steps.is_empty() {
         return Err(format!("I8: steps while paused: {:?}", plan.steps));
@@ -124,12 +122,13 @@ fn check_safety(world: &mut World, step: &Step) -> Result<(), String> {
     match &step.action {
         Action::RemoveFinalizer => {
             let left = world.objects.keys().any(|reference| reference.kind == Kind::StatefulSet);
-            match left || !world.pods.is_empty() {
-                true => Err(format!(
+            if left || !world.pods.is_empty() {
+                Err(format!(
                     "the cluster is removed before its pods {:?}",
                     world.pods.keys().collect::<Vec<_>>()
-                )),
-                false => Ok(()),
+                ))
+            } else {
+                Ok(())
             }
         }
         Action::RecordStatus(status) => check_record(world, status),
@@ -149,9 +148,10 @@ fn check_safety(world: &mut World, step: &Step) -> Result<(), String> {
         Action::Delete { object, .. } if object.kind == Kind::StatefulSet => {
             let start = format!("{}-", object.name);
             let is_finalizing = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
-            match !is_finalizing && world.pods.keys().any(|pod| pod.starts_with(&start)) {
-                true => Err(format!("{object} is deleted with its pods")),
-                false => Ok(()),
+            if !is_finalizing && world.pods.keys().any(|pod| pod.starts_with(&start)) {
+                Err(format!("{object} is deleted with its pods"))
+            } else {
+                Ok(())
             }
         }
         Action::Evict { pod, .. } | Action::DeletePod { pod, .. } => check_restart(world, pod, step),
@@ -243,9 +243,10 @@ fn check_created_set(world: &World, set: &ObjectRef, json: &Value) -> Result<(),
     let known = world.cluster.status.brokers.group_statuses.iter();
     let state =
         known.filter(|known| u32::try_from(known.index).ok() == group).map(|known| known.state).next();
-    match more == 0 || state == Some(Removing) {
-        true => Ok(()),
-        false => Err(format!("{set} is created with {replicas} replicas and removes {more} pods")),
+    if more == 0 || state == Some(Removing) {
+        Ok(())
+    } else {
+        Err(format!("{set} is created with {replicas} replicas and removes {more} pods"))
     }
 }
 
@@ -253,9 +254,10 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
     let known = &world.pods[pod];
     if matches!(step.action, Action::DeletePod { .. }) {
         let is_finalizing = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
-        return match known.ready && !is_finalizing {
-            true => Err(format!("{pod} is deleted although it runs")),
-            false => Ok(()),
+        return if known.ready && !is_finalizing {
+            Err(format!("{pod} is deleted although it runs"))
+        } else {
+            Ok(())
         };
     }
     if known.ready {
@@ -270,9 +272,10 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
         };
         let names: Vec<&String> = world.pods.keys().filter(|name| name.contains("-namesrv-")).collect();
         let alone = names.len() == 1 || !known.ready;
-        return match alone || names.iter().any(ready) {
-            true => Ok(()),
-            false => Err("the last name server that clients can reach restarts".to_owned()),
+        return if alone || names.iter().any(ready) {
+            Ok(())
+        } else {
+            Err("the last name server that clients can reach restarts".to_owned())
         };
     };
     others_are_ready(world, group, pod)?;
@@ -339,10 +342,7 @@ fn check_removal(world: &World, claim: &str) -> Result<(), String> {
     let removing = state_of(world, group) == Some(Removing);
     let master = world.pods.get(&format!("{}-broker-{group}-0", world.cluster.name));
     let copies = master.is_some_and(|master| master.ready) && !pod.ends_with("-0");
-    match removing || copies {
-        true => Ok(()),
-        false => Err(format!("I2: {claim} holds the last copy of its messages")),
-    }
+    if removing || copies { Ok(()) } else { Err(format!("I2: {claim} holds the last copy of its messages")) }
 }
 
 /// Checks that a member's expected store id changes only if an administrator requested the replacement, or if a slave
@@ -414,9 +414,10 @@ fn check_rollout(world: &World, pod: &str) -> Result<(), String> {
             && Some(ready) < json["spec"]["replicas"].as_u64()
     };
     let others = world.groups().iter().filter(|other| is_disrupted(other)).count();
-    match others < rollout.max_groups_in_parallel as usize {
-        true => Ok(()),
-        false => Err(format!("{pod} restarts while members of {others} other groups are unavailable")),
+    if others < rollout.max_groups_in_parallel as usize {
+        Ok(())
+    } else {
+        Err(format!("{pod} restarts while members of {others} other groups are unavailable"))
     }
 }
 

@@ -78,9 +78,10 @@ impl User {
                 spec.when_scaled, spec.on_lost_volume
             ),
         };
-        let window = match spec.window {
-            true => format!("[{{ schedule: \"{WINDOW}\", duration: {WINDOW_MINUTES}m }}]"),
-            false => "[]".to_owned(),
+        let window = if spec.window {
+            format!("[{{ schedule: \"{WINDOW}\", duration: {WINDOW_MINUTES}m }}]")
+        } else {
+            "[]".to_owned()
         };
         let text = format!(
             "
