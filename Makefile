@@ -1,5 +1,5 @@
 # Each target first calls tests/setup, which installs what it needs. docs/internals/testing.md describes the test targets.
-.PHONY: run test check lint fix bench e2e timed fuzz sim chaos registry images deploy dist generate
+.PHONY: run test compat check lint fix bench e2e timed fuzz sim chaos registry images deploy dist generate
 
 GANTRY_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gantry
 export PATH := $(GANTRY_CACHE)/bin:$(PATH):/usr/sbin:/sbin:/usr/local/go/bin
@@ -7,8 +7,9 @@ export PATH := $(GANTRY_CACHE)/bin:$(PATH):/usr/sbin:/sbin:/usr/local/go/bin
 NEXTEST = $(GANTRY_CACHE)/bin/cargo-nextest nextest run --workspace
 # The filter goes through the environment, so that it may contain quotes.
 export ONLY
+SELECTED = $(NEXTEST) --ignore-default-filter --filterset "($$ONLY) - binary(e2e)" $(ARGS)
 
-# Only with the Rust version that CI uses: the lints of a newer clippy must not fail a user's `make test`.
+# Only with the Rust version that CI uses: the lints of a newer clippy must not fail a user's `make lint`.
 DENY_WARNINGS = $(if $(filter 1.95.%,$(shell cargo --version)),-D warnings)
 
 MANIFEST = deploy/quickstart.yaml
@@ -19,16 +20,24 @@ run: ## a local cluster; MANIFEST=FILE for another than the quickstart, ARGS=...
 	@echo 'This build is unoptimised. For a fast one, run: cargo install --locked --path cli'
 	cargo run --profile quick --package gantry -- up '$(MANIFEST)' $(ARGS)
 
-test: ## the linters and every test that needs no Kubernetes; ONLY='package(store)' runs only the tests of a nextest filter
+test: ## every test that needs only Rust; ONLY='package(store)' runs the tests of a nextest filter instead
 	@tests/setup test
 ifdef ONLY
-	$(NEXTEST) --filterset "$$ONLY" $(ARGS)
+	$(SELECTED)
 else
-	@$(MAKE) --no-print-directory lint
 	cargo test --workspace --no-run
 	out=$$(cargo test --workspace --doc 2>&1) || { echo "$$out"; exit 1; }
 	@tests/disk-space
-	$(NEXTEST) $(ARGS)
+	tests/without-tools $(NEXTEST) $(ARGS)
+endif
+
+compat: ## the tests with outside clients and tools, which it installs; ONLY as for make test
+	@tests/setup compat
+ifdef ONLY
+	$(SELECTED)
+else
+	@tests/disk-space
+	$(NEXTEST) --ignore-default-filter --filterset 'not default() - binary(e2e)' $(ARGS)
 endif
 
 check: ## formatting, lints, layering; never writes

@@ -54,7 +54,7 @@ impl Machine {
 #[test]
 fn missing_packages_are_installed_together_and_named_on_failure() {
     let machine = Machine::without(&["shellcheck", "chromium", "javac"]);
-    let errors = machine.fails("setup", &["test"]);
+    let errors = machine.fails("setup", &["compat"]);
     let install = "install -y --no-install-recommends shellcheck default-jdk-headless chromium";
     let calls = fs::read_to_string(machine.0.path().join("cache/apt-get")).unwrap();
     assert_eq!(calls, format!("update\n{install}\n"));
@@ -62,6 +62,18 @@ fn missing_packages_are_installed_together_and_named_on_failure() {
         "missing: shellcheck, a JDK 17 or newer, Chromium. install with: sudo sh -c 'apt-get update && apt-get {install}'\n"
     );
     assert!(errors.ends_with(&expected), "{errors}");
+}
+
+#[test]
+fn make_test_installs_only_its_runner() {
+    let removed = ["java", "javac", "mvn", "go", "node", "npm", "python3", "chromium", "micromamba", "cargo"];
+    let machine = Machine::without(&removed);
+    machine.stub("cargo", "[ \"$1\" = --version ] && echo cargo 1.95.0");
+
+    let errors = machine.fails("setup", &["test"]);
+    let missing = Vec::from_iter(errors.lines().filter(|line| line.starts_with("missing: ")));
+    assert!(matches!(missing[..], [line] if line.starts_with("missing: cargo-nextest")), "{errors}");
+    assert!(!machine.0.path().join("cache/apt-get").exists());
 }
 
 #[test]

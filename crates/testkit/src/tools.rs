@@ -12,7 +12,7 @@ pub fn tool(name: &str) -> Command {
     let path = var_os("PATH").unwrap_or_default();
     let directories = [cache().join("bin")].into_iter().chain(std::env::split_paths(&path));
     let found = directories.map(|directory| directory.join(name)).find(|program| program.is_file());
-    Command::new(found.unwrap_or_else(|| panic!("{name} is not installed: run tests/setup test")))
+    Command::new(found.unwrap_or_else(|| panic!("{name} is not installed: run tests/setup compat")))
 }
 
 pub(crate) fn cache() -> PathBuf {
