@@ -7,9 +7,10 @@
 //! - [`http`]: probes, metrics and admin requests
 //! - `kubernetes`: a fake API server, with the feature of that name
 //! - [`s3`]: a real S3 server
-//! - [`setting`]: sizes and seeds from the environment
+//! - [`campaign`]: the seed and the scale, which `make chaos` varies
 //! - [`tools`]: the programs that `tests/setup` installs
 
+pub mod campaign;
 pub mod http;
 #[cfg(feature = "kubernetes")]
 pub mod kubernetes;

@@ -5,12 +5,15 @@
 
 use std::time::Duration;
 
-use crate::setting::setting;
 use crate::wait::DEADLINE;
 
 /// Returns whether bounds on time are enforced.
 pub fn is_timed() -> bool {
-    setting("TIMED", 0) > 0
+    match std::env::var("TIMED").as_deref() {
+        Err(_) | Ok("" | "0") => false,
+        Ok("1") => true,
+        Ok(other) => panic!("TIMED={other}: set it to 1 to enforce bounds on time, or unset it"),
+    }
 }
 
 /// Returns `limit` under `make timed`, otherwise the default deadline, which detects only a hang.
