@@ -57,6 +57,7 @@ pub fn warning(store: &Store) -> Option<String> {
     let ends_in_future = || {
         is_future(store.last_store_time(), now_ms) && last_record_ms().is_some_and(|ms| is_future(ms, now_ms))
     };
+
     let problem = match skew_ms() {
         Some(1..) => "the wall clock is more than a minute ahead and is not used",
         Some(_) => "the wall clock is more than a minute behind and is not used",
@@ -84,15 +85,18 @@ pub fn blocking<T>(f: impl FnOnce() -> T) -> T {
 fn check(group_ms: Option<i64>) -> (i64, i64) {
     let mut locked = GUARD.lock();
     let (origin, guard) = locked.get_or_insert_with(|| (Instant::now(), Guard::new(wall_ms())));
+
     let was_skewed = guard.jump.is_some();
     let monotonic = origin.elapsed().as_millis() as i64;
     let wall = wall_ms();
     if let Some(group_ms) = group_ms {
         guard.on_group_time(monotonic, wall, group_ms);
     }
+
     let now = guard.read(monotonic, wall);
     ACCEPTED_MS.store(if now == wall { wall } else { DISTRUSTED }, Relaxed);
     drop(locked);
+
     match (was_skewed, wall - now) {
         (true, 0) => info!("the wall clock is used again"),
         (false, skew_ms) if skew_ms != 0 => {
@@ -127,6 +131,7 @@ impl Guard {
         let since =
             self.jump.filter(|(jumped, _)| agree(*jumped, offset)).map_or(monotonic, |(_, since)| since);
         let has_lasted = monotonic >= self.contradicted_until.max(since + SETTLE_MS);
+
         if agree(offset, self.offset) || has_lasted {
             (self.offset, self.jump) = (offset, None);
         } else {
@@ -142,10 +147,12 @@ impl Guard {
             // The group's time itself jumped: a member and a controller on the same machine can form a majority.
             return;
         }
+
         if agree(wall, group) {
             (self.offset, self.contradicted_until) = (wall - monotonic, 0);
             return;
         }
+
         self.contradicted_until = monotonic + SETTLE_MS;
         // Reports arrive with varying latency, which must not make the time go back and forth.
         if group.abs_diff(monotonic + self.offset) > RECHECK_MS {

@@ -43,12 +43,15 @@ pub async fn watch(broker: Arc<Broker>, health: Health) {
     let mut last = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+
         let is_dead = condition().stalled >= MAX_STALL;
         health.set_failure(is_dead.then(|| Fault::Stalled(MAX_STALL).to_string()));
+
         let now = fault(&broker);
         if std::mem::replace(&mut last, now) == now {
             continue;
         }
+
         match now {
             Some(fault) => error!("disk fault detected: {fault}"),
             None => info!("the disk works again"),

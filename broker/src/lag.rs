@@ -48,6 +48,7 @@ impl Progress {
 pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
     let topics = catalog.offsets.topics_of(group);
     let of_pops = topics.iter().flat_map(|topic| Source::RETRIES.map(|source| source.topic(topic, group)));
+
     // The names of retry topics are ambiguous, so one with offsets belongs to the groups that have those.
     let is_unread = |topic: &String| {
         catalog.store.queues_of(topic).iter().any(|queue| queue.next() > 0)
@@ -61,12 +62,14 @@ pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
 pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: i32) -> Vec<Progress> {
     let committed = catalog.offsets.of(group, topic);
     let popped = pop.positions(catalog, topic, group);
+
     let in_queue = |id: i32| {
         let committed = committed.get(&id).map_or(0, |offset| (*offset).max(0) as u64);
         let (consumed, in_flight, oldest) = match popped.get(&(id as u32)) {
             Some(at) => (at.next - at.in_flight, at.in_flight, at.committed),
             None => (committed, 0, committed),
         };
+
         let queue = catalog.store.queue(topic, id as u32);
         let (mut min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
         if let Some(queue) = queue.as_ref().filter(|_| oldest < min) {
@@ -74,6 +77,7 @@ pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: 
         }
         Progress { queue, min, max, consumed, in_flight, oldest }
     };
+
     (0..queues).map(in_queue).collect()
 }
 

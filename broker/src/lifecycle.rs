@@ -111,6 +111,7 @@ impl Member {
         if !is_own {
             return Ok(());
         }
+
         match live_file::load(&config.store_dir) {
             Ok(Some(text)) => {
                 // A rejection is already logged.
@@ -137,6 +138,7 @@ impl Member {
         let _guard = self.update_lock.lock();
         let State { phase, live: last, .. } = self.state.lock().clone();
         let decision = decide(&self.base, last.as_deref(), phase.store_id(), text);
+
         let result = match decision {
             Decision::Ignored => {
                 if last.as_ref().is_some_and(|last| last.text == text) {
@@ -147,6 +149,7 @@ impl Member {
             Decision::New(file) => self.apply(*file, &phase, from),
             Decision::Rejected(reason) => Err(reason),
         };
+
         if let Err(reason) = &result {
             warn!(from, "live settings rejected, keeping the current ones: {reason}");
             self.state.lock().rejection = Some(reason.clone());
@@ -159,13 +162,16 @@ impl Member {
         for unknown in live_file::unknown(&self.base, &file) {
             warn!(from, "{unknown}; ignoring it");
         }
+
         // Save before applying, so that a crash cannot revert settings that were in effect.
         let unsaved = phase.store_id().is_some() && !self.save(&file.text);
         if let Phase::Serving(broker) = phase {
             broker.replace_settings(file.config.live.clone()).map_err(|e| e.to_string())?;
         }
+
         let revision = file.revision;
         info!(target: "audit", revision, from, "live settings applied");
+
         let mut state = self.state.lock();
         state.live = Some(Arc::new(file));
         state.unsaved = unsaved;
@@ -215,6 +221,7 @@ impl Member {
             self.not_ready(format!("waiting for live settings: {reason}"));
             return Ok(None);
         };
+
         match Identity::open(&live.config) {
             Ok(identity) => {
                 self.begin_recovery(identity);
@@ -237,6 +244,7 @@ impl Member {
         };
         let found = Identity::find(config).ok().flatten();
         let store_id = found.map(|identity| identity.store_id);
+
         // The name of the variant is the reason that conditions and events use.
         let reason = format!("{state:?}: {reason}");
         if self.health.ready().err().as_ref() != Some(&reason) {
@@ -292,10 +300,12 @@ impl Member {
             let state = self.state.lock();
             (state.clone(), self.health.ready().err())
         };
+
         let config = live.as_ref().map_or(&self.base.config, |live| &live.config);
         let mut status = status::build(&phase, config);
         status.config_revision = live.as_ref().map_or(0, |live| live.revision);
         status.ready = unready.is_none();
+
         // While waiting for live settings, the readiness reason already includes the rejection.
         let rejection =
             rejection.filter(|reason| !unready.as_ref().is_some_and(|unready| unready.contains(reason)));

@@ -136,6 +136,7 @@ fn with_state<T>(
     if !context.role.is_master() {
         return Err(ResponseError::no_longer_master());
     }
+
     match &mut *state {
         Some(state) => work(state),
         None => work(state.insert(blocking(|| load(context))?)),

@@ -75,6 +75,7 @@ fn main() -> anyhow::Result<()> {
         "--enable-proxy: the proxy is its own process; remove this option and also start `gantry-proxy -n HOST:PORT`, \
          or run all servers with `gantry up`"
     );
+
     let given = load(&server)?;
     let parsed = match server.live {
         Some(_) => BaseConfig::without_live(given.pairs.clone()).map(|base| base.config),
@@ -83,6 +84,7 @@ fn main() -> anyhow::Result<()> {
     if let Ok(config) = &parsed {
         check_new_store(&given, config)?;
     }
+
     if server.settings.print_config || print_important {
         return given.print(parsed, Config::FIELDS.read, |config| {
             let mut properties = config.to_properties();
@@ -90,12 +92,14 @@ fn main() -> anyhow::Result<()> {
             (properties, config.unknown)
         });
     }
+
     let base = BaseConfig { config: parsed?, given: given.pairs.clone() };
     let startup = Startup {
         log_format: base.config.log_format,
         log_level: base.config.live.log_level.clone(),
         worker_threads: None,
     };
+
     startup.run(async |shutdown| {
         given.log_comments(&base.config.unknown);
         match server.live {
@@ -128,6 +132,7 @@ fn check_new_store(given: &Given, config: &Config) -> anyhow::Result<()> {
     if ["store.json", "commitlog"].iter().any(|name| config.store_dir.join(name).exists()) {
         return Ok(());
     }
+
     for (key, value) in [
         (key::brokerClusterName.name, &config.cluster),
         (key::brokerName.name, &config.name),

@@ -127,6 +127,7 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
     let mut bodies = Vec::new();
     let mut gathered = Vec::new();
     let mut bytes = 0;
+
     for change in changes.into_iter().flat_map(split) {
         let text = serde_json::value::to_raw_value(&change)?;
         if !gathered.is_empty() && bytes + text.get().len() > MAX_BODY {
@@ -136,6 +137,7 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
         bytes += text.get().len();
         gathered.push(text);
     }
+
     if !gathered.is_empty() {
         bodies.push(serde_json::to_vec(&Body { v: VERSION, changes: gathered })?);
     }
@@ -148,6 +150,7 @@ fn split(change: Change) -> Vec<Change> {
         let all: Vec<(i32, i64)> = queues.into_iter().collect();
         all.chunks(MAX_QUEUES).map(|part| change(part.iter().copied().collect())).collect()
     };
+
     match change {
         Change::Offsets { key, queues: Some(queues) } if queues.len() > MAX_QUEUES => {
             chunked(queues, &|queues| Change::Offsets { key: key.clone(), queues: Some(queues) })
@@ -169,6 +172,7 @@ pub fn decode(body: &[u8]) -> Decoded {
         let unknown = Some(format!("changes of version {}, known is {VERSION}", read.v));
         return Decoded { changes: Vec::new(), unknown };
     }
+
     let mut decoded = Decoded::default();
     for text in read.changes {
         match serde_json::from_str(text.get()) {

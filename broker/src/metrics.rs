@@ -76,10 +76,12 @@ pub fn requests() -> RequestMetrics {
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     broker.access.register(metrics);
     crate::archive::metrics::register(metrics, broker);
+
     let export = Exporter::new(metrics, broker);
     let help = "Users whose password cannot be decrypted with any secret of the inner user.";
     export.gauge("gantry_users_locked", help, |b| b.users.locked() as f64);
     metrics.collector(broker.requests.clone());
+
     export.gauge("gantry_broker_log_begin_bytes", "Physical offset of the log's first byte.", |b| {
         b.store.begin() as f64
     });
@@ -101,6 +103,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
         b.store.is_full() as u8 as f64
     });
+
     export.gauge("gantry_broker_topics", "Topics.", |b| b.topics.len() as f64);
     export.gauge("gantry_broker_producers", "Producers connected.", |b| b.clients.count().0 as f64);
     export.gauge("gantry_broker_consumers", "Consumers connected.", |b| b.clients.count().1 as f64);
@@ -110,13 +113,16 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     export.gauge("gantry_broker_filter_expressions", "Subscriptions by an SQL92 expression.", |b| {
         b.clients.subscriptions_of_type("SQL92") as f64
     });
+
     register_integrity(metrics, broker);
     register_scheduling(metrics, broker);
     register_groups(metrics, broker);
+
     let in_role = |is_role: fn(Role<'_>) -> bool| {
         let broker = broker.clone();
         metrics.exported_while(move || is_role(broker.role.current()))
     };
+
     let as_master = in_role(|role| matches!(role, Role::Master(_)));
     register_master(&as_master, broker, broker.role.master());
     register_deliveries(&as_master, broker);
@@ -124,8 +130,10 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     register_timers(&as_master, broker);
     crate::lite::metrics::register(&as_master, broker);
     crate::mqtt::metrics::register(&as_master, broker);
+
     let as_slave = in_role(|role| matches!(role, Role::Slave(_)));
     register_slave(&as_slave, broker, broker.role.link());
+
     if let Some(failover) = &broker.failover {
         export.gauge("gantry_broker_epoch", "Current epoch of this master or slave.", |b| {
             b.role.grant().epoch as f64
@@ -137,6 +145,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
         );
         register_failover(metrics, failover);
     }
+
     register_network(metrics, stats);
     register_sampled(metrics, broker);
 }
@@ -178,6 +187,7 @@ fn register_sampled(metrics: &Metrics, broker: &Arc<Broker>) {
     metrics.families(move |out| {
         let (mut sampler, measured) = (sampler.lock(), broker.clone());
         let sample = sampler.sample(SAMPLE_TIMEOUT, move |previous| Sample::take(&measured, previous));
+
         out.set_common_labels(&[("broker", &broker.config.name)]);
         if broker.role.is_master() {
             let help = "0 if the lag is current; otherwise for how long its measurement has been running.";
@@ -208,6 +218,7 @@ fn register_integrity(metrics: &Metrics, broker: &Arc<Broker>) {
     export.counter("gantry_broker_set_aside_bytes", "Bytes copied before the log was truncated.", |store| {
         store.set_aside_bytes()
     });
+
     let broker = broker.clone();
     metrics.gauges(
         "gantry_broker_attention",
@@ -257,6 +268,7 @@ fn register_master(metrics: &Metrics, broker: &Arc<Broker>, master: &Arc<Master>
         "Sends stored and not yet acknowledged, because slaves must have them.",
         |broker| broker.waiting_for_slaves.load(Relaxed) as f64,
     );
+
     let each = |name: &'static str, help: &'static str, read: fn(&SlaveStatus) -> f64| {
         let master = master.clone();
         metrics.gauges(name, help, move |emit| {
@@ -290,6 +302,7 @@ fn register_scheduling(metrics: &Metrics, broker: &Arc<Broker>) {
     export.gauge("gantry_broker_open_transactions", "Half messages not committed or rolled back yet.", |b| {
         b.transactions.open() as f64
     });
+
     export.counter("gantry_broker_transactions_committed", "Half messages committed.", |b| {
         b.transactions.committed.load(Relaxed)
     });
@@ -301,6 +314,7 @@ fn register_scheduling(metrics: &Metrics, broker: &Arc<Broker>) {
         "Half messages discarded because no producer resolved them.",
         |b| b.transactions.discarded.load(Relaxed),
     );
+
     export.counter("gantry_broker_delayed_made", "Scheduled messages delivered.", |b| {
         b.delays.counters.delivered.load(Relaxed)
     });
@@ -328,6 +342,7 @@ fn register_timers(metrics: &Metrics, broker: &Arc<Broker>) {
         "Pending bytes at which timer messages are rejected; 0 before the first timer message.",
         |s| s.max_pending_bytes.unwrap_or(0),
     );
+
     let export = Exporter::new(metrics, &broker.timers.counters);
     export.counter(
         "gantry_broker_timers_recalled",
@@ -357,6 +372,7 @@ fn groups(broker: &Broker) -> Vec<(String, RetryCounts)> {
         let Some(group) = retry.or(topic.strip_prefix(names::DLQ_PREFIX)) else { continue };
         let queues = (0..=last).filter_map(|id| broker.store.queue(&topic, id));
         let messages: u64 = queues.map(|queue| queue.next()).sum();
+
         let pop_owner =
             pop::revive::owners(broker, &topic).next().filter(|_| broker.groups.get(group).is_none());
         let group = pop_owner.map_or(group, |(group, _)| group);
@@ -366,6 +382,7 @@ fn groups(broker: &Broker) -> Vec<(String, RetryCounts)> {
             None => counts.dead = messages,
         }
     }
+
     let mut groups: Vec<(String, RetryCounts)> = groups.into_iter().collect();
     if groups.len() > MAX_GROUPS {
         groups.sort_by_key(|(_, counts)| std::cmp::Reverse((counts.dead, counts.retried)));
@@ -383,6 +400,7 @@ fn register_groups(metrics: &Metrics, broker: &Arc<Broker>) {
             }
         });
     };
+
     each("gantry_broker_retried_messages", "Total messages stored in a group's retry topics.", |counts| {
         counts.retried
     });
@@ -402,6 +420,7 @@ fn register_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
         "Maximum delivery lateness of scheduled messages in the last one to two minutes.",
         |b| b.delays.counters.lateness.max_ms(now_ms()) as f64 / 1e3,
     );
+
     let b = broker.clone();
     metrics.gauges(
         "gantry_broker_delay_level_messages",
@@ -416,6 +435,7 @@ fn register_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
             }
         },
     );
+
     let each = |name: &'static str, help: &'static str, read: fn(&ConsumeCounts) -> u64| {
         let broker = broker.clone();
         metrics.counters(name, help, move |emit| {
@@ -448,6 +468,7 @@ fn register_pop(metrics: &Metrics, broker: &Arc<Broker>) {
         "Popped messages that retention removed before they were acknowledged.",
         |b| b.pop.counters.dropped.load(Relaxed),
     );
+
     let broker = broker.clone();
     metrics.gauges(
         "gantry_broker_pop_inflight_messages",
@@ -479,6 +500,7 @@ fn register_slave(metrics: &Metrics, broker: &Arc<Broker>, link: &Arc<SlaveLink>
         "Time since this slave was last caught up, as of its last contact with the master.",
         |broker, s| lag_time(s, broker.boot_ms).as_secs_f64(),
     );
+
     let export = Exporter::new(metrics, link);
     export.counter(
         "gantry_broker_slave_joins",
@@ -503,6 +525,7 @@ fn register_network(metrics: &Metrics, stats: &Arc<Stats>) {
     export.gauge("gantry_broker_buffered_bytes", "Bytes of incomplete large frames.", |s| {
         s.buffered_bytes.load(Relaxed) as f64
     });
+
     export
         .counter("gantry_broker_connections_accepted", "Connections accepted.", |s| s.accepted.load(Relaxed));
     export.counter(

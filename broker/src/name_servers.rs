@@ -71,6 +71,7 @@ pub async fn run_lingering(
         registered,
     };
     supervisor.sync_tasks(linger);
+
     let mut next_round = Instant::now() + broker.config.register_period;
     loop {
         let next_leave = supervisor.next_unregister_at();
@@ -87,6 +88,7 @@ pub async fn run_lingering(
                 continue;
             }
         }
+
         let is_periodic = Instant::now() >= next_round;
         if is_periodic {
             next_round = Instant::now() + broker.config.register_period;
@@ -94,6 +96,7 @@ pub async fn run_lingering(
         supervisor.rounds.send_modify(|period| *period += u64::from(is_periodic));
         supervisor.sync_tasks(linger);
     }
+
     // Unblock tasks that are waiting to send a report.
     drop(reports);
     supervisor.unregister_all().await;
@@ -133,6 +136,7 @@ impl Supervisor {
             live.name_servers.iter().chain(live.external_in_effect()).cloned().collect();
         // The task of a listed name server ends only through a bug. Restart it in that case.
         self.tasks.retain(|_, handle| !handle.task.is_finished());
+
         let mut removed = Vec::new();
         for (name, handle) in &mut self.tasks {
             match (wanted.contains(name), handle.unregister_at) {
@@ -156,6 +160,7 @@ impl Supervisor {
             }
         }
         removed.iter().for_each(|name| self.forget(name));
+
         for name in wanted {
             if !self.tasks.contains_key(&name) {
                 self.spawn_task(name);
@@ -168,6 +173,7 @@ impl Supervisor {
         let number = self.spawn_count;
         let membership = watch::Sender::new(Membership::Listed);
         let external = !self.broker().live.load().name_servers.contains(&name);
+
         let name_server = NameServer {
             name: name.clone(),
             number,
@@ -204,6 +210,7 @@ impl Supervisor {
         // Ignore reports from a task that has been replaced.
         let Some(handle) = self.tasks.get(&name).filter(|handle| handle.number == number) else { return };
         let is_member = handle.unregister_at.is_none();
+
         match event {
             Event::Stopped if is_member => {
                 // It was added back to the list while the broker was unregistering.

@@ -107,6 +107,7 @@ impl Pop {
         if let Some(state) = self.loaded().filter(|state| state.generation == generation) {
             return Ok(state);
         }
+
         blocking(|| {
             let mut state = self.state.write();
             // Checked again under the lock, so that nothing is loaded after `end_generation`.

@@ -43,6 +43,7 @@ pub async fn before_start(broker: &Broker, health: &Health) -> io::Result<()> {
     if may_be_master && (store.first_hole().is_some() || !broker.repairs.damaged_tables().is_empty()) {
         wait_for_copies(broker, health).await?;
     }
+
     blocking(|| store.resolve_holes(!may_be_master))?;
     // The log may be shorter now.
     broker.metadata.begin_generation(store);
@@ -59,6 +60,7 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
         // An asynchronous master may have slaves of which its store shows no trace.
         None => RETRY_INTERVAL,
     };
+
     // With a hole in its log, the master would reuse queue offsets of messages that its slave has, and the slave would
     // drop them.
     let mut needs_slave =
@@ -70,6 +72,7 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
     } else {
         info!("the store is damaged; requesting copies from the other replicas for up to {wait:?}");
     }
+
     let deadline = Instant::now() + wait;
     loop {
         let left = deadline.saturating_duration_since(Instant::now()).max(RETRY_INTERVAL);
@@ -78,12 +81,14 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
             // The kernel also accepts connections for a process that hangs.
             needs_slave = needs_slave && replica::log_bounds(peer).await.is_err();
         }
+
         repair_log(broker, &peers).await?;
         repair_tables(broker, &peers).await;
         let is_repaired = !store.is_damaged() && broker.repairs.damaged_tables().is_empty();
         if is_repaired || (!needs_slave && Instant::now() >= deadline) {
             return Ok(());
         }
+
         health.beat();
         sleep(RETRY_INTERVAL / 4).await;
     }
@@ -95,6 +100,7 @@ pub async fn run(broker: Arc<Broker>) {
     let mut reported = 0;
     loop {
         let _ = timeout(RETRY_INTERVAL, store.damage_found()).await;
+
         let found = store.damaged();
         if !found.is_empty() {
             let connections = Connections::new(broker.client_options());
@@ -105,6 +111,7 @@ pub async fn run(broker: Arc<Broker>) {
                 store.damaged().into_iter().filter(|left| found.iter().any(|it| it.contains(&left.start)));
             store.record_failed_repair(&left.collect::<Vec<_>>());
         }
+
         if std::mem::replace(&mut reported, store.repaired_bytes()) < reported {
             broker.repairs.on_repaired(Instant::now());
         }
@@ -132,10 +139,12 @@ pub(crate) async fn fetch(
 async fn repair_log(broker: &Broker, peers: &[Client]) -> io::Result<()> {
     let store = &broker.store;
     let before = store.repaired_bytes();
+
     // Verify the local copy again first: the read error may have been transient.
     store.damaged().into_iter().try_for_each(|range| {
         blocking(|| store.repair(range.start..range.end.min(range.start + MAX_RANGE), &[]))
     })?;
+
     for peer in peers {
         'peer: for range in store.damaged() {
             for at in range.clone().step_by(MAX_RANGE as usize) {
@@ -150,6 +159,7 @@ async fn repair_log(broker: &Broker, peers: &[Client]) -> io::Result<()> {
             }
         }
     }
+
     if store.repaired_bytes() > before {
         info!(bytes = store.repaired_bytes() - before, "the commit log was repaired from another replica");
     }
@@ -161,17 +171,20 @@ async fn repair_tables(broker: &Broker, peers: &[Client]) {
     if broker.repairs.damaged_tables().is_empty() {
         return;
     }
+
     let mut ends = Vec::new();
     for peer in peers {
         ends.extend(replica::log_bounds(peer).await.ok().map(|bounds| (bounds.end, peer)));
     }
     let Some((end, peer)) = ends.into_iter().max_by_key(|(end, _)| *end) else { return };
+
     let store = &broker.store;
     let is_behind = end < broker.store.written();
     // Table changes are logged only while slaves replicate, so the log proves nothing about a replica that never did.
     if is_behind && (end <= store.begin() || blocking(|| apply::changes_tables_from(broker, end))) {
         return;
     }
+
     let absent = if is_behind { MissingEntries::Keep } else { MissingEntries::Remove };
     if let Err(e) = sync_damaged(broker, peer, absent).await {
         warn!("copy the damaged tables from {}: {e}", peer.addr());

@@ -36,16 +36,19 @@ pub fn run(broker: &Broker) -> io::Result<()> {
             "not in controller mode: start with a fixed master, and change the mode later",
         ));
     }
+
     info!("taking over from a Java master");
     let mut pops = pop::takeover::ReviveLog::default();
     let delayed = schedule::takeover::import(broker, &position)?;
     let timers = crate::timer::takeover::import(broker, &position, &mut |record| pops.add(record))?;
     let transactions = transactions::takeover::import(broker, &position)?;
     let popped = pops.import(broker, &position)?;
+
     broker.store.flush_now();
     if broker.store.flushed_offset() < broker.store.written() {
         return Err(io::Error::other("the log cannot be flushed"));
     }
+
     broker.persist_offsets()?;
     Position::remove(&broker.config)?;
     info!(delayed, timers, transactions, popped, "took over from a Java master");

@@ -118,6 +118,7 @@ impl Timers {
                 "accurate timer message is not enabled, timerWheelEnable is false",
             ));
         }
+
         let Status { pending_bytes, max_pending_bytes, .. } = *self.status.lock();
         if let Some(max) = max_pending_bytes.filter(|max| pending_bytes >= *max) {
             return Err(ResponseError::failed(format!(
@@ -125,9 +126,11 @@ impl Timers {
                  enlarge the disk or raise timerMaxPendingRatio"
             )));
         }
+
         let properties =
             record::pending_properties(record, due_ms).map_err(ResponseError::illegal_message)?;
         recover::begin(replica, batch.role_generation()).map_err(ResponseError::failed)?;
+
         let pending_record = NewRecord {
             properties: &properties,
             more_properties: "",
@@ -162,6 +165,7 @@ impl Timers {
                  enlarge the disk or raise timerMaxPendingRatio"
             )));
         }
+
         let index = self.schedule(replica, batch, record, due_ms)?;
         self.shares.lock().add(share.holder, batch.bytes() - before, due_ms as u64, now_ms);
         Ok(index)
@@ -182,6 +186,7 @@ impl Timers {
         if !replica.role.is_master() || state.has_ended(replica, generation) {
             return Err(ResponseError::no_longer_master());
         }
+
         state
             .scheduler(replica, generation, &self.counters)
             .map_err(ResponseError::failed)?
@@ -195,15 +200,18 @@ impl Timers {
         if state.has_ended(catalog, generation) {
             return None;
         }
+
         let result = state.scheduler(catalog, generation, &self.counters).and_then(|scheduler| {
             scheduler.work(catalog, now_ms).inspect(|_| *self.status.lock() = scheduler.status())
         });
+
         match (&result, state.is_failing) {
             (Err(e), false) => warn!("cannot deliver timer messages, retrying: {e}"),
             (Ok(_), true) => info!("delivery of timer messages resumed"),
             _ => {}
         }
         state.is_failing = result.is_err();
+
         Some(result.unwrap_or_else(|_| {
             state.scheduler = None;
             NextRun { at: Some(now_ms + RETRY_DELAY.as_millis() as i64), idle: Vec::new() }
@@ -216,6 +224,7 @@ impl Timers {
         let mut state = self.state.lock();
         state.ended = Some(replica.store.role_generation());
         *self.status.lock() = Status::default();
+
         if let Some(Err(e)) = state.scheduler.take().map(|scheduler| scheduler.end(replica)) {
             info!(
                 "final checkpoint of timer messages not written, progress will be recovered from the log: {e}"

@@ -109,10 +109,12 @@ impl Compiler<'_> {
         if let Some(null) = sides.iter().find(|side| side.kind == Kind::Bool(None)) {
             return Err(self.error(null, "a value (NULL is compared with IS NULL)"));
         }
+
         let truth_first = matches!(left.kind, Kind::Bool(_));
         if truth_first && matches!(right.kind, Kind::Text(_) | Kind::Integer(_) | Kind::Decimal(_)) {
             return Err(self.error(right, "TRUE, FALSE or a property"));
         }
+
         Ok([self.operand(left)?, self.operand(right)?])
     }
 
@@ -134,6 +136,7 @@ impl Compiler<'_> {
         if self.names.len() == MAX_NAMES {
             return Err(self.error(expr, &format!("at most {MAX_NAMES} different properties")));
         }
+
         self.names.push(name.into());
         Ok(self.names.len() - 1)
     }

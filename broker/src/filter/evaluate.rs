@@ -84,6 +84,7 @@ impl Program {
                 found[at] = Some(value);
             }
         }
+
         self.condition.evaluate(&found) == Ok(Some(true))
     }
 }
@@ -167,6 +168,7 @@ impl Relation {
         if left == Value::Unknown {
             return Ok(None);
         }
+
         let order = match (left, right.value(found)?) {
             (_, Value::Unknown) => return Ok(None),
             (Value::Text(left), Value::Text(right)) => {
@@ -175,6 +177,7 @@ impl Relation {
             }
             (left, right) => compare(left, right)?,
         };
+
         Ok(Some(match self {
             Relation::Less => order.is_lt(),
             Relation::LessOrEqual => order.is_le(),

@@ -58,12 +58,15 @@ fn hexadecimal(number: &str) -> Option<f64> {
     if power.is_empty() || !power.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
+
     // The input is far shorter than 2^32 digits, so capping the exponent cannot change the result.
     let power = power.parse::<i64>().unwrap_or(i64::MAX).min(1 << 32);
+
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     if whole.is_empty() && fraction.is_empty() {
         return None;
     }
+
     let mut bits = 0u64;
     let mut dropped = 0;
     for c in whole.chars().chain(fraction.chars()) {
@@ -76,6 +79,7 @@ fn hexadecimal(number: &str) -> Option<f64> {
             bits |= u64::from(digit != 0);
         }
     }
+
     let exponent = if down { -power } else { power } + dropped - 4 * fraction.len() as i64;
     Some(scaled(bits, exponent))
 }
@@ -89,6 +93,7 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
     if highest > 1023 {
         return f64::INFINITY;
     }
+
     // Numbers below 2^-1022 have fewer than 53 bits.
     let highest = highest.max(-1022);
     let mantissa = match highest - 52 - exponent {
@@ -102,6 +107,7 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
         }
         _ => 0,
     };
+
     // The implicit leading bit of `mantissa`, if set, increments the exponent, and so does a rounding carry.
     f64::from_bits((((highest + 1022) as u64) << 52) + mantissa)
 }

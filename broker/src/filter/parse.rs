@@ -166,6 +166,7 @@ impl<'t> Parser<'t> {
         if self.token != Token::Keyword(word) {
             return Ok(first);
         }
+
         let mut members = vec![first];
         while self.take(Token::Keyword(word))? {
             members.push(member(self)?);
@@ -204,6 +205,7 @@ impl<'t> Parser<'t> {
                 Token::Symbol(">=") => Some(Relation::GreaterOrEqual),
                 _ => None,
             };
+
             let kind = if let Some(relation) = relation {
                 self.advance()?;
                 Kind::Order { relation, sides: Box::new([left, self.unary()?]) }
@@ -223,6 +225,7 @@ impl<'t> Parser<'t> {
                     break;
                 }
             };
+
             left = self.link(link, start, kind)?;
         }
         Ok(left)
@@ -230,6 +233,7 @@ impl<'t> Parser<'t> {
 
     fn unary(&mut self) -> Result<Expr<'t>, FilterError> {
         self.descend()?;
+
         let start = self.span.start;
         let kind = match self.token {
             Token::Symbol("+") => {
@@ -252,6 +256,7 @@ impl<'t> Parser<'t> {
             }
             _ => self.operand()?,
         };
+
         self.depth -= 1;
         Ok(self.expr(start, kind))
     }
@@ -274,10 +279,12 @@ impl<'t> Parser<'t> {
             Token::Keyword("NULL") => Kind::Bool(None),
             _ => return Err(self.error("a property, a value or (")),
         };
+
         self.operands += 1;
         if self.operands > MAX_OPERANDS {
             return Err(self.error(format!("at most {MAX_OPERANDS} names and values")));
         }
+
         self.advance()?;
         Ok(kind)
     }
@@ -352,11 +359,13 @@ impl<'t> Parser<'t> {
         while let length @ 1.. = skippable_len(&self.text[start..]) {
             start += length;
         }
+
         let rest = &self.text[start..];
         let Some((token, length)) = next_token(rest) else {
             let end = start + rest.chars().next().map_or(0, char::len_utf8);
             return Err(FilterError::new(self.text, &(start..end), expected_token_hint(rest)));
         };
+
         (self.token, self.span) = (token, start..start + length);
         Ok(())
     }
@@ -422,15 +431,18 @@ fn number(rest: &str) -> Option<(Token<'_>, usize)> {
     if rest[end..].starts_with('.') && whole + digits(end + 1) > 0 {
         end += 1 + digits(end + 1);
     }
+
     if end > 0 && rest[end..].starts_with(['e', 'E']) {
         let sign = usize::from(rest[end + 1..].starts_with(['+', '-']));
         if let power @ 1.. = digits(end + 1 + sign) {
             end += 1 + sign + power;
         }
     }
+
     if end > whole {
         return Some((Token::Decimal(&rest[..end]), end));
     }
+
     let end = match rest.as_bytes() {
         [b'0', ..] => 1,
         _ if whole == 0 => return None,
@@ -454,6 +466,7 @@ fn name(rest: &str) -> (Token<'_>, usize) {
         "STARTSWITH",
         "ENDSWITH",
     ];
+
     let end = rest.bytes().take_while(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'$')).count();
     let name = &rest[..end];
     let word = WORDS.iter().find(|word| word.eq_ignore_ascii_case(name));

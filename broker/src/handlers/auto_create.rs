@@ -46,6 +46,7 @@ pub(super) fn store_unbatched(
     let mut batch = Batch::default();
     // Capture the role generation before any check, so that the append fails if the role changes in between.
     batch.set_role_generation(broker.store.role_generation());
+
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send = match send_message::prepare(broker, address, peer, frame, last, &mut batch) {
         Ok(send) => send,
@@ -53,9 +54,11 @@ pub(super) fn store_unbatched(
         Err(SendError::NoTopic) => return Err(unknown_topic(&request.topic)),
         Err(SendError::Lite) => return crate::lite::send::send(broker, address, peer, frame),
     };
+
     let Appended { ack_condition, failure, .. } = append::append(broker, &mut batch, received_at);
     let stored: Option<Vec<_>> = (0..batch.len()).map(|number| batch.stored(number)).collect();
     let stored = stored.ok_or_else(|| append_error(failure.as_ref()))?;
+
     let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     let reply = OwnedReply { broker: broker.clone(), address, send, stored };
     Ok(HandlerResult::fields(reply).defer_until(ack_condition))
@@ -66,6 +69,7 @@ fn create_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Respon
     if !broker.live.load().auto_create_topics {
         return Err(unknown_topic(&request.topic));
     }
+
     let template = request.default_topic.clone().text().and_then(|t| broker.topics.get(&t));
     let topic = template
         .and_then(|t| topics::decide_auto_created(&request.topic, &t, request.default_topic_queue_nums));

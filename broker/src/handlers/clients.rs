@@ -35,9 +35,11 @@ pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, ResponseError> {
         let remark = format!("heartbeat of {} bytes is more than {MAX_HEARTBEAT}", text.len());
         return Err(ResponseError::invalid(remark));
     }
+
     protocol::json::check_request(text)?;
     let mut data = HeartbeatData::decode(text)?;
     check_id(&data.client_id)?;
+
     // As in Java, skip groups with invalid names and register the client's other groups.
     data.consumer_data_set.retain(|consumer| groups::check_name(&consumer.group_name).is_ok());
     Ok(data)
@@ -55,6 +57,7 @@ pub fn heartbeat(
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
         is_new |= create_group(broker, consumer)?;
     }
+
     broker.requesters.record(peer, &data.client_id, Proof::Heartbeat, auth::user(broker, peer, frame));
     let sub_change = broker.clients.heartbeat(
         peer,
@@ -63,6 +66,7 @@ pub fn heartbeat(
         |g| broker.notifies_consumers(g),
         Instant::now(),
     )?;
+
     let mut condition =
         if is_new && broker.role.is_master() { broker.metadata.ack_condition(broker) } else { None };
     condition.iter_mut().for_each(|condition| condition.cap_deadline(Instant::now() + MAX_REPLICATION_WAIT));
@@ -97,6 +101,7 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Respon
     let name = &consumer.group_name;
     let mut is_new = broker.groups.get(name).is_none();
     let Some(group) = broker.group_or_create(name)? else { return Ok(is_new) };
+
     let topic_sys_flag = if consumer.unit_mode { topic_sys_flag::UNIT_SUB } else { 0 };
     let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums) };
     if broker.topics.get(&retry.topic_name).is_none() {

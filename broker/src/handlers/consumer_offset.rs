@@ -17,6 +17,7 @@ pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
         return Ok(OffsetReply { offset });
     }
+
     if r.set_zero_if_not_found == Some(false) {
         return Err(not_found("Not found, do not set to zero, maybe this group boot first"));
     }
@@ -35,6 +36,7 @@ fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool
         // The queue has never held a message, so offset 0 skips nothing.
         return Ok(broker.topics.get(&r.topic).is_some());
     };
+
     let (min, max) = queue.bounds();
     if min > 0 || max == 0 {
         return Ok(max == 0);
@@ -60,10 +62,12 @@ pub fn update(
         let remark = format!("offset {} of queue {} is invalid", r.commit_offset, r.queue_id);
         return Err(ResponseError::invalid(remark));
     }
+
     broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, r.commit_offset)?;
     if caller.oneway {
         return Ok(None);
     }
+
     broker.replicate_offsets();
     let is_elected = broker.failover.is_some() && broker.role.is_master();
     Ok(is_elected.then(|| broker.metadata.ack_condition(broker)).flatten())

@@ -25,6 +25,7 @@ pub fn lock(
     mut r: LockBatch,
 ) -> Result<(LockedQueues, Option<AckCondition>), ResponseError> {
     check_id(&r.client_id)?;
+
     // Only existing queues, so that clients cannot fill the table with arbitrary names.
     let exists = |q: &MessageQueue| {
         broker
@@ -33,6 +34,7 @@ pub fn lock(
             .is_some_and(|t| (0..t.read_queue_nums.max(t.write_queue_nums)).contains(&q.queue_id))
     };
     let queues = std::mem::take(&mut r.mq_set).into_iter().filter(exists);
+
     let mut failure = None;
     let resize = |reservation: &mut _, bytes| {
         broker.budgets.memory.resize(reservation, bytes).map_err(|error| failure = Some(error)).is_ok()
@@ -44,10 +46,12 @@ pub fn lock(
         Instant::now(),
         resize,
     ));
+
     // An error would hide the renewals from the client.
     if let Some(error) = failure.filter(|_| r.mq_set.is_empty()) {
         return Err(error);
     }
+
     let condition = replicate(broker, &r, Change::Lock);
     Ok((LockedQueues { lock_ok_mq_set: r.mq_set }, condition))
 }
@@ -66,6 +70,7 @@ fn replicate(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) ->
     if !is_elected || r.client_id.len() + r.consumer_group.len() > MAX_NAME_BYTES {
         return None;
     }
+
     let is_local =
         |q: &&MessageQueue| q.broker_name == broker.config.name && broker.topics.get(&q.topic).is_some();
     let queues: Vec<_> = r.mq_set.iter().filter(is_local).cloned().collect();
@@ -77,11 +82,13 @@ fn replicate(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) ->
             only_this_broker: false,
         })
     };
+
     let mutate = |changes: &mut Vec<Change>| {
         changes.extend(queues.chunks(MAX_QUEUES).map(part));
         Ok(())
     };
     blocking(|| broker.metadata.change(broker, mutate)).ok()?;
+
     let mut condition = broker.metadata.ack_condition(broker)?;
     condition.cap_deadline(Instant::now() + MAX_REPLICATION_WAIT);
     Some(condition)

@@ -106,12 +106,15 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
         return Err(ResponseError::shutting_down());
     }
     check_permission(broker)?;
+
     let group = find_consumer_group(broker, group_name, &request.topic)?;
     let queue = find_queue(broker, request)?;
     let selector = find_selector(broker, request, group.consume_broadcast_enable)?;
+
     if request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0 {
         broker.commit_offset(group_name, &request.topic, request.queue_id, request.commit_offset)?;
     }
+
     let may_suspend = request.sys_flag & PULL_SUSPEND != 0 && broker.config.long_polling;
     let suspend_ms = if may_suspend { request.suspend_timeout_millis.clamp(0, MAX_SUSPEND_MS) } else { 0 };
     let mut suspend = Duration::from_millis(suspend_ms as u64);
@@ -121,6 +124,7 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
     {
         suspend = cold::MIN_WAIT;
     }
+
     let wanted_bytes = request.max_msg_bytes.filter(|b| *b > 0).map_or(usize::MAX, |b| b as usize);
     Ok(Pull {
         queue,
@@ -148,11 +152,13 @@ fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, 
     if request.lite_topic.as_ref().is_some_and(|name| !name.is_empty()) {
         return Err(ResponseError::not_supported("pulling from a lite topic"));
     }
+
     let topic = find_topic(broker, &request.topic)?;
     if !perm::is_readable(topic.perm) {
         let remark = format!("the topic[{}] pulling message is forbidden", request.topic);
         return Err(ResponseError::no_permission(remark));
     }
+
     let queue = u32::try_from(request.queue_id).ok().filter(|id| (*id as i32) < topic.read_queue_nums);
     queue
         .and_then(|id| broker.store.queue_or_create(&request.topic, id))
@@ -168,6 +174,7 @@ fn find_selector(
         let expression = request.subscription.as_deref().unwrap_or("");
         return selector::read(&broker.expressions, request.expression_type.as_deref(), expression);
     }
+
     let group = &*request.consumer_group;
     let topic = &*request.topic;
     let missing = |what: &str| {
@@ -176,11 +183,13 @@ fn find_selector(
             format!("the consumer's {what} not exist, group: {group}"),
         )
     };
+
     let subscription = broker.clients.subscription(group, topic).ok_or_else(|| missing("group info"))?;
     if !broadcast_allowed && broker.clients.message_model(group) == Some(MessageModel::Broadcasting) {
         let remark = format!("the consumer group[{group}] can not consume by broadcast way");
         return Err(ResponseError::no_permission(remark));
     }
+
     let subscription = subscription.ok_or_else(|| missing("subscription"))?;
     if subscription.sub_version < request.sub_version {
         return Err(ResponseError::new(
@@ -188,6 +197,7 @@ fn find_selector(
             "the consumer's subscription not latest",
         ));
     }
+
     selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
 }
 
@@ -205,6 +215,7 @@ pub fn respond(
     if min > 0 && !(min as i64..=max as i64).contains(&pull.offset) {
         (min, archived) = look_in_archive(broker, pull, min);
     }
+
     let responder = responder_role(broker);
     let reply = |far_behind: bool, next: u64| PullMessageReply {
         suggest_which_broker_id: responder.suggest(&pull.group, far_behind),
@@ -220,6 +231,7 @@ pub fn respond(
         Outcome::Redirected(code)
     };
     let redirect = allowed.redirect && responder.redirects();
+
     if let Err(error) = check_permission(broker) {
         // The read permission was revoked while the pull was suspended.
         return reject(caller, &error, out);
@@ -231,6 +243,7 @@ pub fn respond(
         }
         return reject(caller, &unknown_topic(&pull.queue.topic), out);
     }
+
     let reset_offset =
         broker.offsets.reset_to(&pull.group.group_name, &pull.queue.topic, pull.queue.id as i32, pull.offset);
     if let Some(next) = reset_offset {
@@ -241,6 +254,7 @@ pub fn respond(
             false => return resume_at(next.max(0) as u64, ResponseCode::PULL_OFFSET_MOVED, out),
         }
     }
+
     match archived {
         None => {}
         Some(Ok(records)) => {
@@ -251,6 +265,7 @@ pub fn respond(
         Some(Err(Miss::Pending)) => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
         Some(Err(failed)) => return fail(caller, pull, &failed.into(), out),
     }
+
     let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
     let may_exist_elsewhere = match u64::try_from(pull.offset) {
         Ok(offset) if offset > max => may_be_confirmed(broker, pull),
@@ -271,6 +286,7 @@ pub fn respond(
         Position::End => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
         Position::Moved(next) => return resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out),
     }
+
     entries.clear();
     let selected = match select(broker, pull, max, entries) {
         Ok(selected) => selected,
@@ -281,6 +297,7 @@ pub fn respond(
         // Retention ran during the selection, which may have skipped messages that the master or the archive has.
         return resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
     }
+
     let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
     let found = reply(lag_bytes > in_memory::bytes(broker), selected.next);
     if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
@@ -291,6 +308,7 @@ pub fn respond(
         // The filter matched nothing. Return the next offset to pull from.
         return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
     }
+
     let head = caller.head(ResponseCode::SUCCESS, None);
     let begin = frame::begin(out, &head, &found);
     let body = out.len();
@@ -307,9 +325,11 @@ pub fn respond(
             entries.truncate(count);
         }
     });
+
     if let Some(meter) = &pull.meter {
         meter.charge(Rate::ReceiveBytes, out.len().saturating_sub(body) as u64, Instant::now());
     }
+
     match read {
         Ok(()) if caller.oneway => out.truncate(begin),
         Ok(()) => {
@@ -343,6 +363,7 @@ fn look_in_archive(broker: &Broker, pull: &Pull, min: u64) -> (u64, Option<Resul
     let Some(offset) = u64::try_from(pull.offset).ok().filter(|offset| *offset < min) else {
         return (first(), None);
     };
+
     match cold::records(broker, &pull.queue, offset, min).transpose() {
         None => (min, None),
         Some(Ok(records)) if records.offsets.start > offset => (records.offsets.start, None),
@@ -364,12 +385,15 @@ fn respond_archived(
         (!pull.hides_pop_retries || retry_owner::is_visible_to(record, &pull.group.group_name))
             && pull.selector.matches(record)
     };
+
     let mut body = Vec::new();
     let (count, next) = cold::select(records, accepts, (pull.max_messages, pull.max_bytes), &mut body);
     cold::read_ahead(broker, &pull.queue, records);
+
     if count == 0 {
         return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &reply(next), out);
     }
+
     if let Some(meter) = &pull.meter {
         meter.charge(Rate::ReceiveBytes, body.len() as u64, Instant::now());
     }
@@ -403,6 +427,7 @@ fn responder_role(broker: &Broker) -> ServingRole {
     if broker.role.is_master() {
         return ServingRole::Master { slave_read: broker.live.load().slave_read };
     }
+
     let master_is_alive = match broker.role.current() {
         Role::Slave(link) => link.master_is_alive(),
         Role::Master(_) | Role::Idle => false,
@@ -516,6 +541,7 @@ pub(crate) fn choose(
         max_messages,
         max_bytes: usize::MAX,
     };
+
     let mut chosen = Vec::new();
     let selected = select(replica, &pull, offsets.end, &mut chosen)?;
     Ok((chosen, selected.next))
@@ -526,11 +552,13 @@ fn select(replica: &Replica, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> 
     if pull.selector.expression.is_some() || pull.hides_pop_retries {
         return select_by_properties(replica, pull, end, chosen);
     }
+
     let mut next = pull.offset as u64;
     let mut last = None;
     let mut bytes = 0;
     let limit = next + MAX_SCANNED;
     let mut block = Vec::new();
+
     loop {
         let want = match &pull.selector.tags {
             TagFilter::All => pull.max_messages - chosen.len(),
@@ -542,6 +570,7 @@ fn select(replica: &Replica, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> 
         if block.is_empty() {
             return Ok(Selected { next, last });
         }
+
         for entry in &block {
             if pull.selector.tags.matches(entry.tags_code) && !pull.try_add(entry, &mut bytes, chosen) {
                 return Ok(Selected { next, last });
@@ -549,6 +578,7 @@ fn select(replica: &Replica, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> 
             next = entry.queue_offset + 1;
             last = Some(entry.physical);
         }
+
         if chosen.len() >= pull.max_messages || next >= limit {
             return Ok(Selected { next, last });
         }
@@ -570,6 +600,7 @@ fn select_by_properties(
     let mut block = Vec::new();
     let mut records = Vec::new();
     let limit = next + MAX_SCANNED;
+
     loop {
         block.clear();
         records.clear();
@@ -580,6 +611,7 @@ fn select_by_properties(
             Err(ReadError::Damaged { .. }) if last.is_some() => return Ok(Selected { next, last }),
             read => block.truncate(read.map_err(std::io::Error::other)?),
         }
+
         let mut rest = &records[..];
         for entry in &block {
             let (record, remaining) = rest.split_at(entry.size as usize);
@@ -591,6 +623,7 @@ fn select_by_properties(
             next = entry.queue_offset + 1;
             last = Some(entry.physical);
         }
+
         filtered_bytes += records.len();
         let is_enough =
             filtered_bytes >= MAX_FILTERED_BYTES || started_at.elapsed() >= MAX_FILTER_TIME || next >= limit;
@@ -606,12 +639,14 @@ fn stop_at_hole(replica: &Replica, pull: &Pull, next: u64, block: &mut Vec<Entry
     if block.last().is_none_or(|last| last.queue_offset < next + block.len() as u64) {
         return Ok(());
     }
+
     let dense = block.iter().zip(next..).take_while(|(entry, offset)| entry.queue_offset == *offset).count();
     let missing = next + dense as u64;
     let next_intact = block[dense].queue_offset;
     if !replica.store.is_in_hole(&pull.queue, missing) {
         return Ok(());
     }
+
     if missing == pull.offset as u64 {
         return Err(std::io::Error::other(format!(
             "the messages from offset {missing} to {} of {:?} are damaged, and no other replica has supplied a copy; to skip them, reset the group's offset to {next_intact}",
@@ -619,6 +654,7 @@ fn stop_at_hole(replica: &Replica, pull: &Pull, next: u64, block: &mut Vec<Entry
             pull.queue
         )));
     }
+
     block.truncate(dense);
     Ok(())
 }

@@ -60,6 +60,7 @@ pub(crate) fn store_time(
     if let Some(time_ms) = cold::store_time(broker, queue, offset)? {
         return Ok(Some(time_ms));
     }
+
     blocking(|| {
         let entry = first_entry(queue, offset).map_err(ResponseError::failed)?;
         Ok(entry.map_or(Ok(None), |entry| broker.store.intact_store_time(&entry))?)

@@ -21,6 +21,7 @@ pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<HandlerResult, R
     if broker.topics.get(&r.topic).is_none() {
         return reject(ResponseCode::TOPIC_NOT_EXIST, &format!("the topic[{}] not exist", r.topic));
     }
+
     let Some(handle) = RecallHandle::decode(&r.recall_handle) else {
         return Err(ResponseError::new(illegal, "recall handle is invalid"));
     };
@@ -30,6 +31,7 @@ pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<HandlerResult, R
     if handle.broker_name != broker.config.name {
         return reject(illegal, "broker service not available: the handle is another broker's");
     }
+
     let condition = blocking(|| broker.timers.recall(broker, &handle, now_ms()))?;
     let region = Some(broker.config.region.clone().into());
     Ok(HandlerResult::fields(RecallMessageReply { msg_id: handle.id.into(), region }).defer_until(condition))

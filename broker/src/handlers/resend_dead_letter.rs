@@ -41,6 +41,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
     let mut batch = Batch::default();
     let group = &*r.group;
     batch.set_role_generation(broker.store.role_generation());
+
     check_limits(broker).map_err(|error| match error.code {
         // A draining master never becomes writable again, so repeating the request would not help.
         ResponseCode::NO_PERMISSION => {
@@ -48,6 +49,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
         }
         _ => error,
     })?;
+
     let missing = || rejected(group, &format!("it has no such dead letter at {}; list them again", r.offset));
     let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
@@ -55,6 +57,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
     if record.topic != dlq_topic(group) {
         return Err(missing());
     }
+
     let letter = read_records(&bytes, "").messages.pop().filter(|letter| copy_id(letter) == r.new_id);
     let topic = letter.as_ref().and_then(original_topic).ok_or_else(missing)?;
     let (mode, target) = find_target(broker, group, topic).map_err(|why| rejected(group, &why))?;
@@ -71,6 +74,7 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
         // Without an offset, a consumer with `CONSUME_FROM_TIMESTAMP` can start at the end of its retry topic.
         broker.commit_offset(group, target, QUEUE as i32, queue.bounds().0 as i64)?;
     }
+
     let copy = NewRecord {
         sys_flag: record.sys_flag & !SYS_TRANSACTION,
         store_host: broker.address(),
@@ -79,10 +83,12 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
         ..copy_to(&record, target, QUEUE as i32)
     };
     append::push(&mut batch, queue, &copy);
+
     let appended = append::append(broker, &mut batch, received_at);
     if appended.stored == 0 {
         return Err(append_error(appended.failure.as_ref()));
     }
+
     // Suspended pops do not watch a retry topic that was created after them.
     broker.pop.polling.wake(topic, group);
     Ok(HandlerResult::success().defer_until(appended.ack_condition))
@@ -102,6 +108,7 @@ fn find_target(
     if config.lite_parent().is_some() {
         return Err("it reads lite topics, which have no retry topic; resend to all groups".to_owned());
     }
+
     let mode = match broker.clients.consumer_connection(group) {
         Some(connected) => decide_connected(&connected, group, topic)?,
         None => decide_offline(History::of(broker, group, topic))?,
@@ -110,11 +117,13 @@ fn find_target(
         Pull => retry_topic_config(group, config.retry_queue_nums.max(1)),
         Pop => read_write_topic(revive::retry_topic(&broker.pop_context(), topic, group), 1),
     };
+
     let is_readable = |topic: &TopicConfig| perm::is_readable(topic.perm) && topic.read_queue_nums > 0;
     // A pop reaches its retries only through the original topic.
     if mode == Pop && !broker.topics.get(topic).is_some_and(|topic| is_readable(&topic)) {
         return Err(format!("topic {topic} is not readable on {}; resend to all groups", broker.config.name));
     }
+
     let name = &new.topic_name;
     if name.len() > MAX_RETRY_TOPIC {
         return Err(format!("the name {name} has more than {MAX_RETRY_TOPIC} bytes; resend to all groups"));
@@ -124,6 +133,7 @@ fn find_target(
             "topic {name} needs a queue with read and write permission; or resend to all groups"
         ));
     }
+
     Ok((mode, new))
 }
 
@@ -194,6 +204,7 @@ fn copy_properties(
         Pull => (names::RETRY_TOPIC, topic),
         Pop => (names::ORIGIN_GROUP, &*r.group),
     };
+
     let mut text = String::new();
     for (name, value) in kept.chain([(names::UNIQ_KEY, &*r.new_id), origin]) {
         properties::push(&mut text, name, value);

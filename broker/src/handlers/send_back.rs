@@ -33,12 +33,14 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     let received_at = Instant::now();
     let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
+
     check_limits(broker)?;
     let group = find_group(broker, &r.group)?;
     if group.retry_queue_nums <= 0 {
         // As in Java, a group without retry queues gets no retries.
         return Ok(HandlerResult::success());
     }
+
     let missing = || ResponseError::failed(format!("look message by offset failed, {}", r.offset));
     let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
@@ -49,6 +51,7 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     if !retry_owner::may_send_back(&record, &r.group) {
         return Err(missing());
     }
+
     throttle::charge_copy(bytes.len())?;
     let max_retries = r.max_reconsume_times.unwrap_or(group.retry_max_times);
     let failure = Failure { reconsumed: record.reconsume_times, max_retries, requested_level: r.delay_level };
@@ -56,10 +59,12 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
         RetryDecision::Retry(level) => push_retry(broker, &group, &record, level, &mut batch)?,
         RetryDecision::DeadLetter => push_dead_letter(broker, &r.group, &record, &mut batch)?,
     }
+
     let Appended { ack_condition, failure, stored } = append::append(broker, &mut batch, received_at);
     if stored < batch.len() {
         return Err(append_error(failure.as_ref()));
     }
+
     broker.stats.on_failed(&r.group);
     broker.stats.on_sent_back(retry::original_topic(&record, &r.group), &r.group);
     Ok(HandlerResult::success().defer_until(ack_condition))
@@ -90,10 +95,12 @@ fn push_retry(
     let topic = topic_of_group(broker, retry_topic_config(&group.group_name, group.retry_queue_nums))?;
     // Derive the queue from the physical offset, which spreads retries without any state.
     let queue_id = (record.physical_offset as u64 / 64 % group.retry_queue_nums as u64) as u32;
+
     let name = &group.group_name;
     let levels = &broker.config.delay_levels;
     let retry_properties = retry_owner::mark_pull_retry(retry::retry_properties(record, name), name);
     let scheduled = pending::by_level(&topic.topic_name, queue_id, &retry_properties, level, levels);
+
     broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
     push(broker, record, SCHEDULE_TOPIC, scheduled.queue_id, &scheduled.properties, batch)
 }
@@ -120,6 +127,7 @@ fn push(
     check_properties(properties.len())?;
     let queue = broker.store.queue_or_create(topic, queue_id);
     let queue = queue.ok_or_else(|| ResponseError::failed(format!("{topic} has no queue {queue_id}")))?;
+
     let copy = NewRecord {
         sys_flag: record.sys_flag & !SYS_TRANSACTION,
         store_host: broker.address(),
@@ -142,11 +150,13 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Resp
         let remark = format!("a batch cannot be sent to a retry topic ({})", request.topic);
         return Err(ResponseError::illegal_message(remark));
     }
+
     // A retry of a committed transaction must not become a half message again.
     if properties::get(&request.properties, properties::names::TRANSACTION_PREPARED).is_some() {
         let stripped = properties::without(&request.properties, properties::names::TRANSACTION_PREPARED);
         request.properties = Cow::Owned(stripped);
     }
+
     let group = find_group(broker, &name)?;
     broker.stats.on_failed(&name);
     let max_retries = request.max_reconsume_times.unwrap_or(group.retry_max_times);
@@ -155,6 +165,7 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Resp
         request.properties = Cow::Owned(retry_owner::mark_pull_retry(request.properties.to_string(), &name));
         return Ok(());
     }
+
     let topic = topic_of_group(broker, dlq_topic_config(&name))?;
     request.topic = Cow::Owned(topic.topic_name.clone());
     request.queue_id = 0;

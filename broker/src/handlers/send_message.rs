@@ -136,12 +136,14 @@ pub fn prepare(
     if batch.is_empty() {
         check_unflushed(broker)?;
     }
+
     let mut request = SendMessage::decode(caller.code, &frame.header.ext)?;
     if request.topic.starts_with(names::RETRY_PREFIX) {
         divert_retry(broker, peer, frame, &mut request)?;
     }
     check_message(broker, &request, frame.body)?;
     let (queue_id, queue) = find_queue(broker, &request, last)?;
+
     let record = NewRecord {
         topic: &request.topic,
         queue_id: queue_id as i32,
@@ -156,6 +158,7 @@ pub fn prepare(
         properties: &request.properties,
         more_properties: &broker.extra_properties,
     };
+
     let first = batch.len();
     let mut pending = PendingSend {
         caller,
@@ -165,12 +168,14 @@ pub fn prepare(
         wait_for_ack: true,
         expects_reply: false,
     };
+
     if request.batch {
         let record = NewRecord { more_properties: &broker.batch_properties, ..record };
         push_batch(queue, record, batch, &mut pending)?
     } else {
         push_one(broker, frame, queue, record, batch, &mut pending)?
     }
+
     if pending.expects_reply {
         send_reply::record_requester(broker, peer, frame, &request);
     }
@@ -221,14 +226,17 @@ fn admit(
             return Err(SendError::Lite);
         }
         check_topic(&topic)?;
+
         let id = choose_queue(&topic, request)?;
         let illegal = || ResponseError::invalid(format!("request queueId[{id}] is illegal"));
         let queue = (id < MAX_QUEUES as u32).then(|| broker.store.queue_or_create(&request.topic, id));
         let queue = queue.flatten().ok_or_else(illegal)?;
+
         // Retry if the topics changed: the queue may belong to a topic that was just deleted.
         if generation != broker.topics.generation() {
             continue;
         }
+
         if !is_lite && request.queue_id >= 0 {
             broker.writable_queues.admit(generation, &queue);
         }
@@ -252,6 +260,7 @@ pub(crate) fn check_role(broker: &Broker) -> Result<(), ResponseError> {
             ResponseError::master_only()
         });
     }
+
     if broker.is_stopping() {
         return Err(ResponseError::shutting_down());
     }
@@ -307,6 +316,7 @@ fn choose_queue(topic: &TopicConfig, request: &SendMessage<'_>) -> Result<u32, R
         let random = request.born_timestamp as u64 ^ (now_ms() as u64).rotate_left(17);
         return Ok((random % topic.write_queue_nums as u64) as u32);
     }
+
     let id = request.queue_id as u32;
     if id >= queues {
         let remark = format!(
@@ -359,9 +369,11 @@ fn push_one(
         // original with it.
         return push_without(properties::names::POP_HANDLE, broker, frame, queue, record, batch, pending);
     }
+
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
     pending.wait_for_ack = !reserved.no_wait;
+
     if reserved.priority {
         return push_by_priority(broker, frame, queue, record, &reserved, batch, pending);
     }
@@ -412,12 +424,14 @@ fn push_delayed(
         push_with_id(queue, record, reserved, batch, pending);
         return Ok(());
     };
+
     let scheduled =
         pending::by_level(record.topic, queue.id, record.properties, level, &broker.config.delay_levels);
     let topic = names::SCHEDULE_TOPIC;
     let record =
         NewRecord { topic, queue_id: scheduled.queue_id as i32, properties: &scheduled.properties, ..record };
     check_properties(record.properties_len())?;
+
     broker.delays.ensure_checkpoint(broker, batch.role_generation()).map_err(ResponseError::failed)?;
     push_with_id(broker.system_queue(topic, scheduled.queue_id), record, reserved, batch, pending);
     Ok(())
@@ -435,10 +449,12 @@ fn push_timer(
     let id = reserved.uniq_key.map_or_else(|| format!("{:032X}", unique_number()), str::to_owned);
     let properties = properties::with(record.properties, properties::names::UNIQ_KEY, &id);
     let record = NewRecord { properties: &properties, ..record };
+
     match Tenant::share_of_send(broker, frame, record.topic) {
         Some(share) => broker.timers.schedule_within_share(broker, batch, &record, due_ms, share)?,
         None => broker.timers.schedule(broker, batch, &record, due_ms)?,
     };
+
     let topic = record.topic.to_owned();
     let broker_name = broker.config.name.clone();
     pending.uniq_key = UniqKey::Timer(Box::new(RecallHandle { topic, broker_name, due_ms, id }));
@@ -460,9 +476,11 @@ fn push_by_priority(
     let Some(id) = priority::decide_queue(&record, reserved, write_queues) else {
         return push_without(properties::names::PRIORITY, broker, frame, requested, record, batch, pending);
     };
+
     // Do not use a queue that was recreated after a concurrent topic deletion.
     let queue = broker.store.queue_or_create(record.topic, id).filter(|_| !requested.is_removed());
     let queue = queue.ok_or_else(|| append_error(None))?;
+
     pending.queue_id = id;
     push_with_id(queue, NewRecord { queue_id: id as i32, ..record }, reserved, batch, pending);
     Ok(())
@@ -486,13 +504,16 @@ fn push_half(
     if properties::get(record.properties, properties::names::PRODUCER_GROUP).is_none_or(str::is_empty) {
         return illegal("a half message needs its producer group (PGROUP) for transaction checks");
     }
+
     let share = Tenant::share_of_send(broker, frame, record.topic);
     broker.transactions.admit_half(broker, record.topic, share, batch.role_generation())?;
+
     let topic = names::HALF_TOPIC;
     let properties = half::properties(record.topic, queue.id, record.properties);
     let sys_flag = record.sys_flag & !message::SYS_TRANSACTION;
     let record = NewRecord { topic, queue_id: 0, sys_flag, properties: &properties, ..record };
     check_properties(record.properties_len())?;
+
     push_with_id(broker.system_queue(topic, 0), record, reserved, batch, pending);
     if let Some((id, _)) = half::proxied_ids(&properties) {
         pending.uniq_key = UniqKey::Transaction(id.into());
@@ -541,9 +562,11 @@ fn push_batch(
     if record.sys_flag & message::SYS_TRANSACTION != 0 {
         return Err(transactional_batch_error());
     }
+
     let outer = properties::reserved(record.properties);
     check_batched(&outer, record.properties_len())?;
     pending.wait_for_ack = !outer.no_wait;
+
     // Validate all messages first: a batch is stored or rejected as a whole.
     let mut rest = record.body;
     let mut items = 0;
@@ -560,6 +583,7 @@ fn push_batch(
         check_batched(&properties::reserved(item.properties), single.properties_len())?;
         rest = remaining;
     }
+
     let mut rest = record.body;
     while let Some((item, remaining)) = message::next_batch_item(rest) {
         let single = NewRecord { body: item.body, flag: item.flag, properties: item.properties, ..record };
@@ -570,6 +594,7 @@ fn push_batch(
         push(queue.clone(), &single, &reserved, reserved.uniq_key, batch);
         rest = remaining;
     }
+
     if pending.records.start == batch.len() { Err(malformed()) } else { Ok(()) }
 }
 
@@ -627,8 +652,10 @@ impl EncodeExt for SendReply<'_> {
             }
             many => w.text("msgId", &self.offset_ids(many)),
         }
+
         w.int("queueId", self.send.queue_id as i64);
         w.int("queueOffset", self.stored.first().map_or(0, |s| s.queue_offset as i64));
+
         let uniq_key = self.send.uniq_key.as_bytes();
         if !uniq_key.is_empty() {
             w.utf8("transactionId", uniq_key);

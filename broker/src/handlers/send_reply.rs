@@ -50,10 +50,12 @@ pub fn send(
         Request { broker, peer, frame }.authorize()?;
     }
     check_limits(broker)?;
+
     let send = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     if send.batch {
         return Err(ResponseError::illegal_message("replies cannot be sent in a batch"));
     }
+
     let address = broker.address();
     let now = now_ms();
     let stored = auto_create::store_unbatched(broker, address, peer, frame, &mut LastTopic::default())?;
@@ -63,6 +65,7 @@ pub fn send(
         // Start the flush now, because its timeout runs while the requester is awaited.
         broker.store.request_flush(flush.offset);
     }
+
     let reply = PushReply {
         producer_group: send.producer_group.text().unwrap_or_default(),
         topic: send.topic,
@@ -79,6 +82,7 @@ pub fn send(
         store_host: address.to_string().into(),
         store_timestamp: now,
     };
+
     let relayed = push(broker, &reply, frame.body, is_forwarded.then_some(peer))?;
     Ok(HandlerResult::suspend(PushedReply { relayed, stored: Some(stored) }))
 }
@@ -102,6 +106,7 @@ pub fn push(
     let (connection, mailbox) = found.ok_or_else(|| {
         ResponseError::failed(format!("push reply message fail, channel of <{client}> not found."))
     })?;
+
     let send = |opaque| {
         let head =
             CommandHead::request(Serialization::Json, RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT.0, opaque);

@@ -124,6 +124,7 @@ impl Identity {
             Some(identity) => Identity { broker_id: config.id, ..identity },
             None => Identity::new(config),
         };
+
         RealDisk
             .create_dir_all(&config.store_dir)
             .and_then(|()| {
@@ -149,6 +150,7 @@ impl Identity {
             Ok(None) => return Ok(None),
             Err(source) => return Err(IdentityError::Io { path, source }),
         };
+
         let is_expected = |found: &Identity| Some(&found.store_id) == config.live.expected_store_id.as_ref();
         // A newer version may keep no mirror copy, or a different one, so check the file itself too.
         let own = std::fs::read(&path).unwrap_or_default();

@@ -20,6 +20,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         Phase::Recovering { store_id } => (StoreState::Recovering, Some(store_id.clone())),
         Phase::Serving(broker) => (StoreState::Ok, Some(broker.identity.store_id.clone())),
     };
+
     let mut status = AdminStatus {
         version: daemon::build::VERSION.to_owned(),
         role: if config.live.is_slave() { Role::Slave } else { Role::Master },
@@ -46,6 +47,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         archive: None,
         has_mqtt_journal: false,
     };
+
     if let Phase::Serving(broker) = phase {
         add_broker(&mut status, broker);
     }
@@ -58,6 +60,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.config_hash =
         digest(settings.chain(live.to_properties().map(|(key, value)| (key.to_owned(), value))));
     status.permission = broker.permission() as u8;
+
     status.log_begin = Some(broker.store.begin());
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
@@ -66,6 +69,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
     status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);
     status.registered_at = broker.registrations.name_servers();
+
     status.broker_id = broker.role.id();
     status.role = Role::Slave;
     match broker.role.current() {
@@ -77,6 +81,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
         }
         role::Role::Idle => {}
     }
+
     if let Some(failover) = &broker.failover {
         status.epoch = Some(broker.role.grant().epoch);
         status.in_sync = status.role == Role::Master || failover.replica_state().borrow().ready.is_ok();
@@ -92,9 +97,11 @@ fn add_link(status: &mut AdminStatus, broker: &Broker, link: &SlaveLink) {
     if link.joins() == 0 {
         return;
     }
+
     let replication = link.progress().state(Instant::now());
     let lag_bytes = replication.master_end.saturating_sub(broker.store.written());
     let lag = if lag_bytes == 0 { Duration::ZERO } else { lag_time(&replication, broker.boot_ms) };
+
     status.master_end = Some(replication.master_end);
     status.lag_bytes = Some(lag_bytes);
     status.lag_millis = Some(lag.as_millis() as u64);

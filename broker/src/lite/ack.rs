@@ -54,25 +54,30 @@ fn update<T>(
         let remark = format!("queueId[{}] is illegal, a lite topic has only queue 0", request.queue_id);
         return Err(ResponseError::invalid(remark));
     }
+
     let handle = Handle::parse(&request.extra_info)
         .ok_or_else(|| ResponseError::invalid("extraInfo is not a receipt handle"))?;
     let reject = |code, reason| {
         ResponseError::new(code, format!("offset {client_offset} of lite topic [{name}] {reason}"))
     };
+
     with_state(context, |State { directory, groups }| {
         let topic = directory.get(&context.store, &request.topic, name);
         let topic =
             topic.filter(|topic| (0..topic.client_offset(topic.slot.next())).contains(&client_offset));
         let topic = topic.ok_or_else(|| reject(ResponseCode::NO_MESSAGE, "does not exist"))?;
+
         let group = groups.get(&config);
         let mut idle = QueueState::new(offsets::position(context, &config.group_name, topic));
         let queue_state = group.queue_states.get_mut(name).unwrap_or(&mut idle);
+
         let visible_at =
             |queue_state: &QueueState| queue_state.invisible().map(|(_, inflight)| inflight.until_ms).max();
         let before = visible_at(queue_state);
         let response = work(queue_state, topic.base + client_offset as u64, handle.popped_ms);
         let response = response.map_err(|_| reject(invalid_handle, "is not in flight under this handle"))?;
         offsets::commit(context, &config.group_name, topic, queue_state.committed());
+
         let after = visible_at(queue_state);
         if after.is_none() {
             group.queue_states.remove(name);

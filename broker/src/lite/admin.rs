@@ -29,6 +29,7 @@ pub fn broker_info(context: &LiteContext<'_>) -> Result<BrokerLiteInfo, Response
     let topics = context.store.topics().len();
     let mut offset_table_size = 0;
     context.offsets.visit(|_, _| offset_table_size += 1);
+
     with_state(context, |State { directory, groups }| {
         Ok(BrokerLiteInfo {
             cq_table_size: (topics + directory.len()) as i64,
@@ -69,6 +70,7 @@ pub fn topic_info(context: &LiteContext<'_>, r: GetLiteTopicInfo) -> Result<Lite
                 .extend(clients.map(|id| ClientGroup { client_id: id.to_string(), group: name.clone() }));
         }
         subscriber.truncate(MAX_LISTED as usize);
+
         let offsets = directory.get(&context.store, &parent_topic, &lite_topic).map(|topic| TopicOffset {
             last_update_timestamp: topic.last_ms,
             max_offset: topic.client_offset(topic.slot.next()),
@@ -107,6 +109,7 @@ pub fn group_info(context: &LiteContext<'_>, r: GetLiteGroupInfo) -> Result<Lite
     let (config, parent_topic) = checks::group(context, &r.group)?;
     let lite_topic = r.lite_topic.filter(|name| !name.is_empty());
     let lags = lag::of(context, &config, lite_topic.as_deref())?;
+
     let mut lagging = Vec::new();
     for lag in lags.iter().filter(|lag| lag.is_consumed && lag.messages > 0) {
         lagging.push(LiteLag {
@@ -115,11 +118,13 @@ pub fn group_info(context: &LiteContext<'_>, r: GetLiteGroupInfo) -> Result<Lite
             lite_topic: lag.name.to_string(),
         });
     }
+
     let top =
         |sorted: &[LiteLag]| sorted.iter().take(r.top_k.clamp(0, MAX_LISTED) as usize).cloned().collect();
     lagging.sort_by_key(|lag| Reverse(lag.lag_count));
     let lag_count_top_k = top(&lagging);
     lagging.sort_by_key(|lag| lag.earliest_unconsumed_timestamp);
+
     let one = lags.first().filter(|lag| lite_topic.is_some() && lag.is_consumed);
     let is_unknown = lite_topic.is_some() && lags.is_empty();
     Ok(LiteGroupInfo {

@@ -30,6 +30,7 @@ pub(super) fn group(
 ) -> Result<(Arc<SubscriptionGroupConfig>, String), ResponseError> {
     let missing = || ResponseError::no_group(format!("Group [{group}] not exist."));
     let config = catalog.groups.get(group).ok_or_else(missing)?;
+
     let plain = || {
         ResponseError::invalid(format!(
             "Group [{group}] is not a LITE group. Give it the attribute lite.bind.topic."

@@ -50,8 +50,10 @@ pub(super) fn choose(
     let mut batches = Vec::new();
     let mut blocked = Blocked::default();
     let mut done = Vec::new();
+
     let Some(client) = group.clients.get_mut(request.client_id.as_str()) else { return (batches, blocked) };
     client.popped_ms = params.now_ms;
+
     let mut remaining = request.max_msg_num as usize;
     for name in group.round_robin(&request.client_id) {
         if remaining == 0 {
@@ -67,10 +69,12 @@ pub(super) fn choose(
             done.push(name.clone());
             continue;
         };
+
         let queue_state = queue_state_of(catalog, group, request, name, topic);
         let offer = queue_state.offer(params, remaining);
         let fresh = (queue_state.next()..topic.confirmed()).take(offer.max_new);
         let offsets: Vec<u64> = offer.redeliver.into_iter().chain(fresh).collect();
+
         if !offsets.is_empty() {
             remaining -= offsets.len();
             batches.push(Batch {
@@ -86,6 +90,7 @@ pub(super) fn choose(
             done.push(name.clone());
         }
     }
+
     let inbox = group.inbox(&request.client_id);
     done.iter().for_each(|name| _ = inbox.pending.remove(name));
     // Advance the round-robin position before reading, so that an unreadable lite topic does not block the others.
@@ -111,6 +116,7 @@ pub(super) fn read(catalog: &Catalog, batches: &mut [Batch]) -> Result<(), Respo
                 }
                 read => read?,
             };
+
             let size = record.as_ref().map_or(0, Vec::len);
             if bytes > 0 && bytes + size > max_bytes {
                 return Ok(());
@@ -133,12 +139,14 @@ pub(super) fn mark_in_flight(
 ) -> (Vec<u8>, Vec<i32>) {
     let mut body = Vec::new();
     let mut attempts = Vec::new();
+
     for Batch { name, topic, mut queue_state, offsets, records } in batches {
         let is_same = |now: &LiteTopic| (now.slot.uid, now.base) == (topic.slot.uid, topic.base);
         let is_unchanged = directory.get(&catalog.store, &request.topic, &name).is_some_and(is_same)
             && group.is_subscribed(&request.client_id, &name)
             && queue_state_of(catalog, group, request, &name, &topic) == queue_state;
         let Some(last) = offsets[..records.len()].last().filter(|_| is_unchanged) else { continue };
+
         let mut found = Vec::new();
         for (offset, record) in offsets.iter().zip(records) {
             match record {
@@ -149,6 +157,7 @@ pub(super) fn mark_in_flight(
                 None => queue_state.complete(*offset),
             }
         }
+
         attempts.extend(queue_state.mark_in_flight(params, &found, last + 1));
         offsets::commit(catalog, &request.consumer_group, &topic, queue_state.committed());
         group.inbox(&request.client_id).last = name.clone();
@@ -157,6 +166,7 @@ pub(super) fn mark_in_flight(
             _ => group.queue_states.insert(name, queue_state),
         };
     }
+
     if let Some(client) = group.clients.get_mut(request.client_id.as_str()).filter(|_| !body.is_empty()) {
         client.consumed_ms = params.now_ms;
     }

@@ -76,6 +76,7 @@ impl Directory {
         let free = (0..slots).collect();
         let mut directory =
             Directory { generation, parents: HashMap::new(), slots, free, shares: Shares::default() };
+
         for slot in queues {
             let last = pointer::read(&replica.store, &slot, slot.next().saturating_sub(1))?;
             if let Some((Pointer { parent, name, base, at }, last_ms)) = last {
@@ -127,10 +128,12 @@ impl Directory {
         let mut free = self.free.iter().copied().chain(self.slots..);
         let mut added = 0;
         let holder = share.map_or_else(|| Holder::of_name(parent), |share| share.holder);
+
         let place = |name: &&'a str| {
             if let Some(topic) = self.find(parent, name) {
                 return Ok((*name, topic.clone()));
             }
+
             added += 1;
             let room = shares::decide(limit, self.len(), || Some(share?.held(&self.shares)), added);
             let mut create = || replica.store.queue_or_create(LITE_TOPIC, free.next()?);
@@ -143,6 +146,7 @@ impl Directory {
             })?;
             Ok((*name, LiteTopic { base: slot.next(), slot, last_ms: 0, last_physical: 0, holder }))
         };
+
         names.iter().map(place).collect()
     }
 
@@ -162,6 +166,7 @@ impl Directory {
             let pointer = Pointer { parent: parent.to_owned(), name: name.to_owned(), base: *base, at };
             pointer::push(replica, &mut batch, slot, Some(&pointer));
         }
+
         let appended = append(replica, &mut batch, received_at);
         let last_ms = now_ms();
         for &(name, last_physical) in &messages[..appended.stored] {
@@ -180,8 +185,10 @@ impl Directory {
     ) -> Result<(), ResponseError> {
         let mut batch = internal_batch(self.generation);
         let Some(topics) = self.parents.get_mut(parent).filter(|_| !names.is_empty()) else { return Ok(()) };
+
         names.iter().for_each(|name| pointer::push(replica, &mut batch, &topics[name].slot, None));
         let Appended { stored, failure, .. } = append(replica, &mut batch, Instant::now());
+
         for topic in names[..stored].iter().filter_map(|name| topics.remove(name)) {
             self.free.insert(topic.slot.id);
             self.shares.remove(&topic.holder, 1);
@@ -190,6 +197,7 @@ impl Directory {
         if topics.is_empty() {
             self.parents.remove(parent);
         }
+
         if stored == names.len() { Ok(()) } else { Err(append_error(failure.as_ref())) }
     }
 
@@ -198,6 +206,7 @@ impl Directory {
         self.free.extend(self.slots..id);
         self.free.remove(&id);
         self.slots = self.slots.max(id + 1);
+
         let holder = topic.holder;
         if self.parents.entry(parent.to_owned()).or_default().insert(name.into(), topic).is_none() {
             self.shares.add(holder, 1);

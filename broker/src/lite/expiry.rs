@@ -27,6 +27,7 @@ pub async fn run(context: &LiteContext<'_>) {
                 warn!("lite topic sweep failed, retrying: {}", error.remark);
             }
         }
+
         tokio::time::sleep(INTERVAL).await;
     }
 }
@@ -39,6 +40,7 @@ pub fn expire(context: &LiteContext<'_>, now_ms: i64) -> Result<(), ResponseErro
             .groups
             .by_name
             .retain(|name, _| context.groups.get(name).is_some_and(|g| g.lite_parent().is_some()));
+
         for group in state.groups.by_name.values_mut() {
             // Timestamps from a clock that was ahead would keep messages invisible and idle clients registered for too
             // long.
@@ -46,6 +48,7 @@ pub fn expire(context: &LiteContext<'_>, now_ms: i64) -> Result<(), ResponseErro
             group.clients.values_mut().for_each(|client| client.renewed_ms = client.renewed_ms.min(now_ms));
             group.remove_clients(|client| client.renewed_ms < since_ms);
         }
+
         state.directory.parents().iter().try_for_each(|parent| expire_topics(context, state, parent, now_ms))
     })
 }
@@ -60,6 +63,7 @@ fn expire_topics(
     let since_ms =
         minutes.map_or(i64::MIN, |minutes| now_ms - i64::from(minutes.max(MIN_EXPIRATION_MINUTES)) * 60_000);
     let is_expired = |topic: &LiteTopic| topic.last_ms < since_ms || topic.is_deleted(&context.store, parent);
+
     let expired: Vec<Name> = state
         .directory
         .of(parent)
@@ -75,6 +79,7 @@ pub fn measure(context: &LiteContext<'_>) -> Result<(), ResponseError> {
     for config in context.groups.snapshot().0.iter().filter(|config| config.lite_parent().is_some()) {
         lags.insert(config.group_name.clone(), lag::of_group(context, config)?);
     }
+
     let mut published = context.lite.lags.lock();
     // Checked under the lock, so that nothing is published after `Lite::end_generation`.
     if context.role.is_master() {

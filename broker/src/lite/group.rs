@@ -169,12 +169,14 @@ impl Group {
             let topics: Vec<Name> = self.subscriptions.of(&client).cloned().collect();
             topics.iter().for_each(|topic| self.unsubscribe(&client, topic));
         }
+
         let has_clients = !self.clients.is_empty();
         self.inboxes
             .retain(|_, inbox| (has_clients && !inbox.pending.is_empty()) || !inbox.suspended.is_empty());
         if self.inboxes.is_empty() {
             self.wildcard_memory = Reservation::default();
         }
+
         shrink(&mut self.clients);
         shrink(&mut self.inboxes);
     }

@@ -63,6 +63,7 @@ pub(super) fn of(
             .map(whole)
             .collect())
     })?;
+
     // Runs outside the lock, so that sends are not blocked.
     lags.retain(|lag| !lag.topic.is_deleted(&context.store, parent));
     for lag in &mut lags {

@@ -22,12 +22,14 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
         "Subscriptions to lite topics, limited by maxLiteSubscriptionCount.",
         |state| state.groups.sum(|group| group.subscriptions.len()),
     );
+
     let b = broker.clone();
     metrics.counter(
         "gantry_broker_lite_topics_ended",
         "Lite topics that expired or lost all their messages.",
         move || b.lite.ended.load(Relaxed) as f64,
     );
+
     let b = broker.clone();
     metrics.gauges(
         "gantry_broker_lite_lag_messages",

@@ -40,6 +40,7 @@ pub(super) fn read(
 ) -> Result<Option<(Pointer, i64)>, ResponseError> {
     let entry = first_entry(slot, offset).map_err(ResponseError::failed)?;
     let Some(entry) = entry.filter(|entry| entry.queue_offset == offset) else { return Ok(None) };
+
     let decode = |record: &Record<'_>| match serde_json::from_slice::<Option<Pointer>>(record.body) {
         Ok(pointer) => Ok(pointer.map(|pointer| (pointer, record.store_timestamp))),
         Err(e) => Err(ResponseError::failed(format!("read offset {offset} of {slot:?}: {e}"))),

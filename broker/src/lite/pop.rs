@@ -39,6 +39,7 @@ pub fn pop(mut request: PopLiteMessage) -> Result<HandlerResult, ResponseError> 
     checks::id("clientId", &request.client_id)?;
     request.attempt_id.take_if(|id| id.is_empty());
     request.attempt_id.iter().try_for_each(|id| checks::id("attemptId", id))?;
+
     Ok(HandlerResult::suspend(Pop { request, is_notification: false, suspension: None, is_admitted: false }))
 }
 
@@ -101,6 +102,7 @@ impl LongPoll for Pop {
                 _reservations: [place, memory],
             });
         }
+
         self.is_admitted = self.suspension.is_some();
         self.is_admitted
     }
@@ -114,6 +116,7 @@ impl LongPoll for Pop {
         if let Some(response) = self.try_pop(&broker.lite_context())? {
             return Ok(response);
         }
+
         let has_waited = self.is_admitted || self.timeout().is_zero();
         if self.is_notification {
             return Ok(HandlerResult::fields(NotificationReply {
@@ -121,6 +124,7 @@ impl LongPoll for Pop {
                 polling_full: !has_waited,
             }));
         }
+
         let mut reply = Reply::default();
         reply.code = if has_waited { ResponseCode::POLLING_TIMEOUT } else { ResponseCode::POLLING_FULL };
         reply.set_ext(self.fields(now_ms(), &[]));
@@ -138,6 +142,7 @@ impl Pop {
             orderly: true,
             attempt_id: request.attempt_id.as_deref(),
         };
+
         let (mut batches, blocked) = with_state(context, |state| {
             let group = state.groups.get(&config);
             if let Some(Suspension { wake_handle, .. }) = &self.suspension {
@@ -145,6 +150,7 @@ impl Pop {
             }
             Ok(delivery::choose(context, &state.directory, group, request, &params))
         })?;
+
         if batches.is_empty() {
             if let Some(suspension) = &mut self.suspension {
                 suspension.wait_for(context, blocked);
@@ -154,11 +160,13 @@ impl Pop {
         if self.is_notification {
             return Ok(Some(HandlerResult::fields(NotificationReply { has_msg: true, polling_full: false })));
         }
+
         // The lite topics that already have an offset keep working when there is no room for more.
         let check_room =
             |batch: &delivery::Batch| offsets::check_room(context, &request.consumer_group, &batch.topic);
         check_room(&batches[0])?;
         batches.retain(|batch| check_room(batch).is_ok());
+
         blocking(|| delivery::read(context, &mut batches))?;
         let (body, attempts) = with_state(context, |state| {
             Ok(delivery::mark_in_flight(
@@ -170,11 +178,13 @@ impl Pop {
                 batches,
             ))
         })?;
+
         if attempts.is_empty() {
             // Another pop or retention took the messages first. Poll again: other lite topics may have some.
             self.suspension.iter().for_each(|suspension| suspension.wake_handle.wake());
             return Ok(None);
         }
+
         context.rates.found.fetch_add(1, Relaxed);
         context.rates.got.fetch_add(attempts.len() as u64, Relaxed);
         Ok(Some(HandlerResult::fields_and_bytes(self.fields(params.now_ms, &attempts), body)))
@@ -193,6 +203,7 @@ impl Pop {
         if !perm::is_readable(checks::parent(catalog, topic)?.perm) {
             return forbidden(format!("the topic [{topic}] peeking message is forbidden"));
         }
+
         let config = checks::bound_group(catalog, consumer_group, topic)?;
         check_may_consume(&config, topic)?;
         Ok(config)
@@ -230,6 +241,7 @@ impl Suspension {
             }
             self.slots.push(slot);
         }
+
         if let Some(until_ms) = blocked.until_ms {
             let wake_handle = self.wake_handle.clone();
             let wait_ms = until_ms.saturating_sub(now_ms()).clamp(0, MAX_POLL_MS);

@@ -61,6 +61,7 @@ impl Subscriptions {
         let named = names.iter().map(|name| Name::from(name.as_str()));
         let (existing, new): (Vec<Name>, Vec<Name>) = named.partition(|name| self.has(client, name));
         let competitors = |name: &Name| if exclusive { self.subscribers(name) } else { &[] };
+
         let mut change = Change::default();
         match action {
             LiteAction::PartialAdd => {
@@ -94,8 +95,10 @@ impl Subscriptions {
         else {
             return;
         };
+
         self.len -= usize::from(topics.remove(topic));
         clients.retain(|other| &**other != client);
+
         if topics.is_empty() {
             self.by_client.remove(client);
             shrink(&mut self.by_client);

@@ -46,6 +46,7 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
     let Some((epoch, queue)) = store.epochs().epochs.pop().zip(store.queue(METADATA_TOPIC, 0)) else {
         return Ok(());
     };
+
     let since = store.last_store_time() - 3 * broker.config.offset_interval.as_millis() as i64;
     let first = store.offset_at_or_after(&queue, since).unwrap_or(queue.next());
     Cursor::new(METADATA_TOPIC, 0, first).read(store, |entry| {
@@ -83,6 +84,7 @@ pub fn prepare_as_master(broker: &Broker) -> io::Result<()> {
     } else if broker.role.link().local_offsets.is_empty() {
         return Ok(());
     }
+
     // There is no master left to send locally committed offsets to.
     drop_local_commits(broker, |_, _| true)?;
     broker.persist_offsets()
@@ -108,6 +110,7 @@ pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
     let is_minor = |change: &Change| {
         matches!(change, Change::Offsets { queues: Some(_), .. } | Change::Lock(_) | Change::Unlock(_))
     };
+
     for offset in (queue.bounds().0..queue.next()).rev() {
         match first_entry(&queue, offset) {
             Ok(Some(entry)) if entry.physical < physical => return false,
@@ -161,6 +164,7 @@ fn apply_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) -> io:
     if link.is_some_and(|link| link.applied.is_in_tables(entry.physical)) {
         return Ok(());
     }
+
     let decoded = read(broker, entry).unwrap_or_else(|e| {
         warn!("cannot read a metadata record, fetching the master's tables instead: {e}");
         link.inspect(|link| link.applied.set_current(false));
@@ -171,6 +175,7 @@ fn apply_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) -> io:
     {
         warn!("skipping metadata changes that this version does not support, upgrade this broker: {unknown}");
     }
+
     if let Some(link) = link {
         decoded.changes.iter().for_each(|change| link.applied.count(change));
     }
@@ -189,6 +194,7 @@ fn put_batched(broker: &Broker, changes: &[Change]) -> io::Result<()> {
         Change::PutGroup(group) => Some(group),
         _ => None,
     });
+
     broker.topics.put_changed(topics, now_ms())?;
     broker.groups.put_changed(groups, now_ms()).map(drop)
 }
@@ -246,11 +252,13 @@ pub fn drop_topic(broker: &Broker, topic: &str, end: Option<u64>) -> io::Result<
         None if queues.is_empty() => Ok(()),
         None => broker.store.delete_topic(topic),
     };
+
     if broker.topics.get(topic).is_some() {
         broker.topics.remove(topic, now_ms(), drop_all)?;
     } else {
         drop_all()?;
     }
+
     wake_removed(broker, &queues);
     broker.offsets.remove_topic(topic);
     broker.changed.notify_one();

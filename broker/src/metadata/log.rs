@@ -96,6 +96,7 @@ impl MetadataLog {
         if self.ended.load(Ordering::SeqCst) {
             return Err(io::Error::other("this broker is no longer the master, retry on the new one"));
         }
+
         if !self.is_enabled() && catalog.live.load().required_acks() > 1 {
             self.enable_locked(&catalog.offsets);
         }
@@ -103,11 +104,13 @@ impl MetadataLog {
         if is_enabled {
             self.append_unlogged(catalog, &mut unlogged)?;
         }
+
         let mut changes = Vec::new();
         let result = mutate(&mut changes);
         if !is_enabled || changes.is_empty() {
             return result;
         }
+
         *unlogged = changes;
         let logged = self.append_unlogged(catalog, &mut unlogged);
         result.and_then(|result| logged.map(|()| result))
@@ -127,6 +130,7 @@ impl MetadataLog {
         if !self.is_enabled() {
             return Ok(());
         }
+
         self.append_unlogged(catalog, &mut unlogged)?;
         let changed = catalog.offsets.take_changed();
         let changes =
@@ -146,6 +150,7 @@ impl MetadataLog {
         if unlogged.is_empty() {
             return Ok(());
         }
+
         self.append(catalog, unlogged.clone())?;
         unlogged.clear();
         Ok(())
@@ -163,6 +168,7 @@ impl MetadataLog {
         if batch.is_empty() {
             return Ok(());
         }
+
         let Appended { failure, .. } = append_without_lease(catalog, &mut batch, Instant::now());
         *self.last.lock() = (batch.role_generation(), catalog.store.written());
         match failure {

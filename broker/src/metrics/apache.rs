@@ -46,16 +46,19 @@ pub(super) fn write(out: &mut Families<'_>, broker: &Broker, lag: Option<&Consum
     let node =
         [("cluster", &*broker.config.cluster), ("node_id", &broker.config.name), ("node_type", "broker")];
     let of_store = [&node[..], &[("storage_medium", "disk"), ("storage_type", "local")]].concat();
+
     out.set_common_labels(&node);
     out.gauge("rocketmq_broker_permission", "The brokerPermission in effect.", broker.permission().into());
     out.gauge("rocketmq_topic_number", "Topics.", broker.topics.len() as f64);
     out.gauge("rocketmq_consumer_group_number", "Consumer groups.", broker.groups.len() as f64);
     write_connections(out, broker);
     write_latencies(out, broker);
+
     if let Some(lag) = lag {
         write_lag(out, broker, lag);
         write_dead_letters(out, broker, lag, storage);
     }
+
     if broker.role.is_master() {
         let (stored, consumed) = broker.stats.totals();
         let is_scheduled = |topic: &str| [TIMER_TOPIC, SCHEDULE_TOPIC].contains(&topic);
@@ -67,6 +70,7 @@ pub(super) fn write(out: &mut Families<'_>, broker: &Broker, lag: Option<&Consum
         out.set_common_labels(&of_store);
         write_timers(out, broker, scheduled);
     }
+
     out.set_common_labels(&of_store);
     write_storage(out, broker, storage);
 }
@@ -107,6 +111,7 @@ fn write_lag(out: &mut Families<'_>, broker: &Broker, lag: &ConsumerLag) {
             merged.entry(consumption).or_default().push(series);
         }
     }
+
     let mut each = |name, help, merge: fn(u64, u64) -> u64, read: fn(&Series) -> Option<u64>| {
         out.gauges(name, help, |emit| {
             for (consumption, series) in &merged {
@@ -116,6 +121,7 @@ fn write_lag(out: &mut Families<'_>, broker: &Broker, lag: &ConsumerLag) {
             }
         });
     };
+
     let sum = u64::saturating_add;
     each("rocketmq_consumer_lag_messages", "Messages not consumed.", sum, |s| Some(s.messages));
     each("rocketmq_consumer_inflight_messages", "Messages in flight.", sum, |s| Some(s.in_flight));
@@ -134,6 +140,7 @@ fn write_stored(out: &mut Families<'_>, broker: &Broker, mut stored: Vec<(String
             && !topic.starts_with(DLQ_PREFIX)
     });
     let stored = largest(broker, stored, |totals| totals.messages);
+
     let mut each = |name, help, read: fn(&Totals) -> u64| {
         out.counters(name, help, |emit| {
             for (topic, totals) in &stored {
@@ -148,6 +155,7 @@ fn write_stored(out: &mut Families<'_>, broker: &Broker, mut stored: Vec<(String
             }
         });
     };
+
     each("rocketmq_messages_in", "Messages stored.", |totals| totals.messages);
     each("rocketmq_throughput_in", "Estimated bytes stored.", |totals| totals.bytes);
 }
@@ -165,11 +173,13 @@ fn write_consumed(out: &mut Families<'_>, broker: &Broker, consumed: Vec<(String
         }
     }
     let merged = largest(broker, merged, |totals| totals.messages);
+
     let mut each = |name, help, read: fn(&Totals) -> u64| {
         out.counters(name, help, |emit| {
             merged.iter().for_each(|(consumption, totals)| emit(&consumption.labels(), read(totals) as f64));
         });
     };
+
     each("rocketmq_messages_out", "Messages consumed.", |totals| totals.messages);
     each("rocketmq_throughput_out", "Estimated bytes consumed.", |totals| totals.bytes);
 }
@@ -180,6 +190,7 @@ fn write_dead_letters(out: &mut Families<'_>, broker: &Broker, lag: &ConsumerLag
     let mut counts: BTreeMap<_, _> = consumed.map(|series| ((&series.group, &series.topic), 0)).collect();
     let counted = storage.dead_letters.iter().flat_map(|all| &all.counts);
     counts.extend(counted.map(|((group, topic), count)| ((group, topic), *count)));
+
     out.counters("rocketmq_send_to_dlq_messages", "Dead letters.", |emit| {
         for ((group, topic), count) in largest(broker, counts, |count| *count) {
             let is_system = flag(broker.topics.is_system(topic));
@@ -210,11 +221,13 @@ fn write_connections(out: &mut Families<'_>, broker: &Broker) {
             ("version", version_name(version)),
         ]
     };
+
     let mut producers = BTreeMap::new();
     let mut consumers = BTreeMap::new();
     for producer in broker.clients.producers(Instant::now(), now_ms()).data.values().flatten() {
         *producers.entry(client(&producer.language, producer.version)).or_insert(0) += 1;
     }
+
     for group in broker.groups.snapshot().0.iter().map(|config| config.group_name.as_str()) {
         let Some(connected) = broker.clients.consumer_connection(group) else { continue };
         let mode = match connected.consume_type {
@@ -230,6 +243,7 @@ fn write_connections(out: &mut Families<'_>, broker: &Broker) {
             *consumers.entry(labels).or_insert(0) += 1;
         }
     }
+
     for (name, counts) in
         [("rocketmq_producer_connections", producers), ("rocketmq_consumer_connections", consumers)]
     {
@@ -250,6 +264,7 @@ fn write_latencies(out: &mut Families<'_>, broker: &Broker) {
         let buckets = buckets.into_iter().map(|(bound, count)| (bound * 1e3, count)).collect();
         Some(Histogram { sum: sum * 1e3, buckets })
     };
+
     out.histograms("rocketmq_rpc_latency_milliseconds", "Request latency.", |emit| {
         for (code, histogram) in RequestCode::ALL.iter().filter_map(|code| Some((code, in_ms(*code)?))) {
             let name = code.name().to_lowercase();
@@ -265,6 +280,7 @@ fn write_latencies(out: &mut Families<'_>, broker: &Broker) {
             );
         }
     });
+
     for (name, code) in [
         ("rocketmq_topic_create_execution_time_milliseconds", RequestCode::UPDATE_AND_CREATE_TOPIC),
         (

@@ -72,6 +72,7 @@ impl ConsumerLag {
                 lag.keep_largest(limit);
             }
         }
+
         lag.keep_largest(limit);
         lag.read_store_times(broker, previous);
         lag
@@ -86,10 +87,12 @@ impl ConsumerLag {
                 }
             });
         };
+
         let help = "Messages that a group has not consumed, including those in flight.";
         each("gantry_broker_consumer_lag_messages", help, |series| Some(series.messages as f64));
         let help = "Age of the oldest message that a group has not consumed.";
         each("gantry_broker_consumer_lag_seconds", help, |series| Some(series.age_ms()? as f64 / 1e3));
+
         let help = "Pairs of group and topic that exceed maxConsumerLagSeries.";
         out.gauge("gantry_broker_consumer_lag_omitted_series", help, self.omitted_series as f64);
         let help = "Total lag of the pairs that exceed maxConsumerLagSeries.";
@@ -101,6 +104,7 @@ impl ConsumerLag {
         fn rank(series: &Series) -> (Reverse<u64>, &str, &str) {
             (Reverse(series.messages), &series.group, &series.topic)
         }
+
         self.series.sort_by(|a, b| rank(a).cmp(&rank(b)));
         for omitted in self.series.drain(limit.min(self.series.len())..) {
             self.omitted_series += 1;
@@ -115,6 +119,7 @@ impl ConsumerLag {
             });
             let key: Vec<_> = messages.clone().map(|(queue, offset)| (queue.uid, offset)).collect();
             let known = self.store_times.get(&key).or_else(|| previous?.store_times.get(&key)).copied();
+
             let time_ms = known.or_else(|| {
                 // What the archive's cache lacks is downloaded for the next scrape.
                 let archived: Vec<_> =
@@ -127,9 +132,11 @@ impl ConsumerLag {
                 };
                 archived.into_iter().flatten().min().or_else(on_disk)
             })?;
+
             self.store_times.insert(key, time_ms);
             Some(time_ms)
         };
+
         for series in self.series.iter_mut().filter(|series| !series.queues.is_empty()) {
             let queues = std::mem::take(&mut series.queues);
             series.oldest_ms = oldest(&queues, |at| at.oldest);
@@ -153,6 +160,7 @@ fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
         topics.extend(connected.subscription_table.into_keys());
     }
     topics.extend(parent.map(str::to_owned));
+
     let series = |topic: String| {
         let count = queues_in_use(&*broker.topics.get(&topic)?);
         let (messages, oldest_ms, queues) = if Some(topic.as_str()) == parent {
@@ -163,10 +171,12 @@ fn series_of(broker: &Broker, config: &SubscriptionGroupConfig) -> Vec<Series> {
             let queues = lag::progress(broker, &broker.pop, group, &topic, count);
             (queues.iter().map(Progress::lag).sum(), None, queues)
         };
+
         let group = group.clone();
         let in_flight = queues.iter().map(|at| at.in_flight).sum();
         Some(Series { group, topic, messages, in_flight, oldest_ms, oldest_ready_ms: oldest_ms, queues })
     };
+
     topics.into_iter().filter_map(series).collect()
 }
 

@@ -27,6 +27,7 @@ impl DeadLetters {
     pub fn measure(catalog: &Catalog, previous: Option<&DeadLetters>) -> DeadLetters {
         let mut counts = previous.map(|all| all.counts.clone()).unwrap_or_default();
         let mut ends = HashMap::new();
+
         for (name, _) in catalog.store.topics() {
             let Some(group) = name.strip_prefix(DLQ_PREFIX) else { continue };
             for queue in catalog.store.queues_of(&name) {
@@ -40,6 +41,7 @@ impl DeadLetters {
                 ends.insert(queue.uid, end);
             }
         }
+
         counts.retain(|(group, topic), _| {
             catalog.groups.get(group).is_some() && (topic.is_empty() || catalog.topics.get(topic).is_some())
         });

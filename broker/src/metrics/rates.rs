@@ -50,6 +50,7 @@ impl Rates {
             days.yesterday = std::mem::replace(&mut days.today, [put, got]);
         }
         drop(days);
+
         let mut samples = self.samples.lock();
         samples.push_back(Sample { at: now, totals: self.totals() });
         let oldest = Duration::from_secs(WINDOWS[2] + WINDOWS[0]);
@@ -72,6 +73,7 @@ impl Rates {
     pub fn per_second(&self, now: Instant) -> [[f64; 3]; 4] {
         let samples = self.samples.lock();
         let totals = self.totals();
+
         let mut rates = [[0.0; 3]; 4];
         for (s, window) in WINDOWS.into_iter().enumerate() {
             let since = now.checked_sub(Duration::from_secs(window));
@@ -80,6 +82,7 @@ impl Rates {
             else {
                 continue;
             };
+
             let seconds = now.duration_since(from.at).as_secs_f64();
             for (k, rate) in rates.iter_mut().enumerate().filter(|_| seconds > 0.0) {
                 rate[s] = (totals[k] - from.totals[k]) as f64 / seconds;

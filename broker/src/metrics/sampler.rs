@@ -29,6 +29,7 @@ impl<T: Send + Sync + 'static> Sampler<T> {
                 Err(e) => warn!("cannot start a thread, the consumer lag metrics keep their values: {e}"),
             }
         }
+
         self.wait(timeout);
         self.latest.clone()
     }

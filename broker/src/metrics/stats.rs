@@ -83,6 +83,7 @@ impl Stats {
         let topics = catalog.store.topics();
         let mut history_count =
             inner.topics.values().chain(inner.groups.values()).filter(|f| f.history.is_some()).count();
+
         for (topic, _) in &topics {
             let series = inner.topics.entry(topic.clone()).or_default();
             let mut traffic = Totals::default();
@@ -98,8 +99,10 @@ impl Stats {
             }
             series.add_traffic(traffic, since, now, &mut history_count);
         }
+
         let existing: HashSet<&str> = topics.iter().map(|(topic, _)| &**topic).collect();
         inner.topics.retain(|topic, _| existing.contains(&**topic));
+
         for (key, consumed_ranges) in sample_consumer_offsets(catalog, &mut inner.groups) {
             let (topic, group) = key.rsplit_once('@').unwrap_or_default();
             self.on_consumed(group, consumed_ranges.iter().map(|(_, from, to)| to - from).sum());
@@ -111,11 +114,13 @@ impl Stats {
                 series.add_traffic(traffic, since, now, &mut history_count);
             }
         }
+
         for (series, counter) in [(&mut inner.put, &catalog.rates.put), (&mut inner.got, &catalog.rates.got)]
         {
             let messages = counter.load(Ordering::Relaxed) - series.totals.messages;
             series.add_traffic(Totals { messages, bytes: 0 }, since, now, &mut 0);
         }
+
         let sent_back = std::mem::take(&mut *self.sent_back.lock());
         add_counts(&mut inner.sent_back, &sent_back, since, now);
         let failed = std::mem::take(&mut *self.failed.lock());
@@ -170,6 +175,7 @@ impl Stats {
             let [_, hour, _] = series.history.as_ref()?.items(|totals| totals.messages);
             (hour.sum > 0).then(|| rest.to_owned())
         });
+
         let mut active: Vec<String> = active.collect();
         active.sort();
         active
@@ -189,6 +195,7 @@ impl Stats {
             "BROKER_GET_NUMS" if key == cluster => (Some(&inner.got), |t| t.messages),
             _ => return None,
         };
+
         let history = series?.history.as_ref()?;
         let [stats_minute, stats_hour, stats_day] = history.items(value);
         Some(BrokerStatsData { stats_day, stats_hour, stats_minute })
@@ -206,6 +213,7 @@ fn add_counts(
     for key in counts.keys() {
         all.entry(key.clone()).or_default();
     }
+
     all.retain(|key, series| {
         let messages = counts.get(key).copied().unwrap_or(0);
         series.add_traffic(Totals { messages, bytes: 0 }, since, now, &mut history_count);
@@ -229,6 +237,7 @@ fn sample_consumer_offsets(
             groups.insert(key.to_owned(), Series::default());
         }
         let Some(series) = groups.get_mut(key) else { return };
+
         let mut traffic = Vec::new();
         for (id, offset) in queues {
             let id = *id as u32;
@@ -237,11 +246,13 @@ fn sample_consumer_offsets(
                 traffic.push((id, from, to));
             }
         }
+
         existing.insert(key.to_owned());
         if !traffic.is_empty() || series.history.is_some() {
             consumed_ranges.push((key.to_owned(), traffic));
         }
     });
+
     groups.retain(|key, _| existing.contains(key));
     consumed_ranges
 }
@@ -257,6 +268,7 @@ fn traffic_between(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> T
         // An estimate is not worth a disk read.
         let _ = queue.entries(to - sampled, sampled as usize, false, &mut last);
     }
+
     let bytes: u64 = last.iter().map(|entry| u64::from(entry.size)).sum();
     Totals { messages, bytes: (bytes * messages).checked_div(last.len() as u64).unwrap_or(0) }
 }
@@ -275,6 +287,7 @@ impl Series {
             *history_count += 1;
             self.history = Some(Box::new(History::new(since, self.totals)));
         }
+
         self.totals += traffic;
         if let Some(history) = &mut self.history {
             history.record(now, self.totals);

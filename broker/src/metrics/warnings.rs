@@ -29,12 +29,14 @@ pub fn refresh(broker: &Broker, now_ms: i64) {
     } else {
         Vec::new()
     };
+
     // Each member has its own disk.
     warnings.extend(early_deletion(broker.store.removed_early_ms(), now_ms));
     warnings.extend(broker.repairs.slow_warnings(broker));
     warnings.extend(crate::clock::warning(&broker.store));
     warnings.extend(crate::tables::limits::warning(broker));
     warnings.extend(connection_limit(broker));
+
     *broker.warnings.lock() = warnings;
 }
 
@@ -57,6 +59,7 @@ fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) ->
              {first}"
         ));
     }
+
     if oldest_open_age > MAX_OPEN_AGE {
         warnings.push(format!(
             "TransactionsUndecided: transactions have been unresolved for {} minutes, see gantry transaction list",

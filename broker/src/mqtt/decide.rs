@@ -89,6 +89,7 @@ impl Decision<'_> {
         let id = header.gateway;
         let number = header.number;
         let count = entries.len();
+
         if number == 1 && !self.state.gateways.contains_key(&id) {
             if self.state.gateways.len() >= MAX_GATEWAYS {
                 return Err(format!("{MAX_GATEWAYS} gateways already hold a lease"));
@@ -96,6 +97,7 @@ impl Decision<'_> {
             let row = GatewayRow { lease_ms: header.lease_ms, ..GatewayRow::default() };
             self.change(Change::PutGateway { id, row });
         }
+
         match self.state.gateways.get(&id).map(|gateway| gateway.row.write) {
             Some(last) if number < last => return Err(format!("write {number} arrived after write {last}")),
             Some(last) if number == last => {}
@@ -104,11 +106,13 @@ impl Decision<'_> {
             Some(_) => self.change(Change::RemoveGateway { id }),
             None => {}
         }
+
         let Some(gateway) = self.state.gateways.get_mut(&id) else {
             return Ok(vec![Verdict::LeaseExpired; count]);
         };
         gateway.silent_ms = 0;
         self.state.limits = Some(header.limits);
+
         for Entry { connection, action } in entries.into_iter().skip(gateway.row.verdicts.len()) {
             let connection = ConnectionId { gateway: id, number: connection };
             let verdict =
@@ -202,6 +206,7 @@ impl Decision<'_> {
         if let Some(will) = &will {
             self.check_size(&will.message)?;
         }
+
         let presence = Presence { connection: Some(connection), changed_ms: self.now_ms, expiry_s, will };
         let positions = Positions { offsets: Vec::new(), since_ms: self.now_ms };
         let new = Session {
@@ -210,6 +215,7 @@ impl Decision<'_> {
             presence,
             state: SessionState { positions, ..SessionState::default() },
         };
+
         if let Some(old) = self.find_predecessor(&new) {
             let is_resumed = !clean_start && self.state.session(old).presence.expiry_s > 0;
             let growth = if is_resumed {
@@ -230,6 +236,7 @@ impl Decision<'_> {
             )?;
             self.check_session_growth(&new.key.user, session_bytes(&new), limits)?;
         }
+
         if let Some(id) = self.find_predecessor(&new) {
             let old = self.state.session(id);
             if clean_start || old.presence.expires_ms() <= self.now_ms {
@@ -239,6 +246,7 @@ impl Decision<'_> {
                 return Ok(Verdict::Connected { is_resumed: true });
             }
         }
+
         self.change(Change::PutSession { id: self.state.next_session_id, row: Box::new(new) });
         Ok(Verdict::Connected { is_resumed: false })
     }
@@ -272,6 +280,7 @@ impl Decision<'_> {
         if self.state.session(id).presence.due_ms().is_some_and(|due_ms| due_ms <= self.now_ms) {
             self.publish_will(id);
         }
+
         let old = self.state.session(id);
         let adapted = renamed::adapt(&old.state, self.broker_name);
         if adapted.is_none() && (&old.key, &old.login) == (&new.key, &new.login) {
@@ -287,9 +296,11 @@ impl Decision<'_> {
         let expiry_s = expiry_s.unwrap_or(presence.expiry_s);
         let is_delayed = |will: &&Will| publish_will && will.delay_s.min(expiry_s) > 0;
         let will = presence.will.as_deref().filter(is_delayed).cloned().map(Box::new);
+
         if publish_will && will.is_none() {
             self.publish_will(id);
         }
+
         let presence = Presence { connection: None, changed_ms: self.now_ms, expiry_s, will };
         self.change(if expiry_s == 0 {
             Change::RemoveSession { id }
@@ -309,11 +320,13 @@ impl Decision<'_> {
         let Some(Will { mut message, expiry_s, .. }) = session.presence.will.as_deref().cloned() else {
             return;
         };
+
         let user = session.key.user.clone();
         if let Some(seconds) = expiry_s {
             let expires_ms = self.now_ms + i64::from(seconds) * 1000;
             properties::push(&mut message.properties, property::EXPIRES, &expires_ms.to_string());
         }
+
         // Nobody could be told of a rejection, and subscribers also read the default topic.
         match self.router.queue(&message.name).or_else(|| self.router.default_queue(&message.name)) {
             Some(queue) => {
@@ -344,15 +357,18 @@ impl Decision<'_> {
                 return Err(Verdict::SessionsFull);
             }
         }
+
         if !self.accepts_messages {
             return Err(Verdict::Unavailable);
         }
         self.check_size(&message)?;
+
         let mut user = String::new();
         if message.retain && !message.body.is_empty() {
             user.clone_from(&session.key.user);
             self.check_retained(&message, &user, limits)?;
         }
+
         let queue = self.router.queue(&message.name).ok_or(Verdict::NotWritable)?;
         self.store(queue, message, Some(user));
         if let Some(packet_id) = packet_id {
@@ -366,6 +382,7 @@ impl Decision<'_> {
         if !self.state.topics.contains(&*queue.topic) {
             self.change(Change::PutTopic { topic: queue.topic.to_string() });
         }
+
         let retained = message.retain.then(|| {
             let name = message.name.clone();
             let Some(user) = owner.filter(|_| !message.body.is_empty()) else {
@@ -377,6 +394,7 @@ impl Decision<'_> {
             let copy = self.copy(message.clone(), self.now_ms);
             Change::PutRetained { name, row: Retained { copy, size, user, expires_ms, published_at: None } }
         });
+
         self.push(Target::Queue(queue), message);
         retained.into_iter().for_each(|change| self.change(change));
     }
@@ -403,10 +421,12 @@ impl Decision<'_> {
             }
             self.check_session_growth(&user, growth, limits)?;
         }
+
         subscription.share = match split_share(&subscription.filter) {
             Some((name, _)) => Some(Box::new(self.share(user, &subscription.filter, name)?)),
             None => None,
         };
+
         let verdict =
             subscription.share.clone().map_or(Verdict::Done, |share| Verdict::Shared { share: *share });
         self.change(Change::Subscribe { id, subscription });
@@ -421,6 +441,7 @@ impl Decision<'_> {
         if self.state.share_groups.len() >= MAX_SHARES {
             return Err(Verdict::SessionsFull);
         }
+
         let legal = |c: char| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' };
         let name: String = name.chars().map(legal).take(SHARE_NAME_CHARS).collect();
         // The place in the journal makes the name unique, so a deletion never hits a newer subscription's group.

@@ -68,15 +68,18 @@ pub(super) fn commit<T>(
         return Err(append_error(Some(&store::AppendError::ArchiveBehind)));
     }
     broker.store.check_reserve().map_err(|e| append_error(Some(&e)))?;
+
     broker.mqtt.try_with_state(broker, |generation, state| {
         let queue = |id| {
             broker.store.queue_or_create(MQTT_JOURNAL_TOPIC, id).ok_or("the store has no room for a queue")
         };
         let changes = queue(CHANGES)?;
         let copies = queue(COPIES)?;
+
         state.place.offset = changes.next();
         let base = state.base().offset;
         let topics_version = state.topics_version;
+
         let now_ms = now_ms();
         let mut decision = Decision {
             state,
@@ -90,10 +93,12 @@ pub(super) fn commit<T>(
         };
         let result = decide(&mut decision);
         let output = decision.output;
+
         if !output.changes.is_empty() {
             let mut batch = internal_batch(generation);
             push_changes(&mut batch, &changes, &output.changes, base, state.has_appended);
             state.place.bytes += batch.bytes() as u64;
+
             for (target, message) in &output.records {
                 let (queue, born_timestamp) = match target {
                     Target::Queue(queue) => (queue, now_ms),
@@ -109,11 +114,13 @@ pub(super) fn commit<T>(
                 };
                 push(&mut batch, queue.clone(), &record);
             }
+
             if let Some(e) = append(broker, &mut batch, Instant::now()).failure {
                 return Err(e.to_string());
             }
             (state.place.offset, state.has_appended) = (changes.next(), true);
         }
+
         broker.mqtt.wills.fetch_add(output.wills, Relaxed);
         if let Some(name) = output.lost_wills.first() {
             error!(
@@ -122,6 +129,7 @@ pub(super) fn commit<T>(
                 "MQTT wills are lost, because the topic {DEFAULT_TOPIC} has no queue"
             );
         }
+
         let with_news = state.gateways.values_mut().filter(|gateway| gateway.has_news);
         with_news.filter_map(|gateway| gateway.waker.take()).for_each(|waker| waker.wake());
         if state.topics_version != topics_version {
@@ -235,6 +243,7 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
     let (Some(queue), Some(base)) = (store.queue(MQTT_JOURNAL_TOPIC, CHANGES), recorded_base(store)?) else {
         return Ok(replay.state);
     };
+
     let started = Instant::now();
     let first = queue.bounds().0;
     let end = queue.next();
@@ -245,6 +254,7 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
             "this replica lacks the start of the MQTT journal; older sessions and retained messages are lost"
         );
     }
+
     let mut next = base;
     let mut entries = Vec::new();
     let mut bytes = Vec::new();
@@ -253,6 +263,7 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
         bytes.clear();
         queue.entries(next, BLOCK, true, &mut entries)?;
         let Some(first) = entries.first() else { break };
+
         let count = match store.read_until_damage(&entries, &mut bytes) {
             Err(e @ ReadError::Damaged { .. }) => {
                 error!(
@@ -264,6 +275,7 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
             }
             read => read.map_err(io::Error::other)?,
         };
+
         let mut rest = &bytes[..];
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
             replay.on_record(&record)?;
@@ -271,9 +283,11 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
         }
         next = entries[count - 1].queue_offset + 1;
     }
+
     replay.apply_last(false)?;
     let mut state = replay.state;
     state.place.offset = end;
+
     let sessions = state.session_ids.len();
     let retained = state.retained.len();
     info!(sessions, retained, records = end - base, elapsed = ?started.elapsed(), "replayed the MQTT journal");
@@ -303,11 +317,13 @@ impl Replay<'_> {
             let place = Place { offset: record.queue_offset as u64, ..self.state.place };
             self.partial = Some(Append { place, changes: Vec::new(), end: 0 });
         }
+
         self.state.place.bytes += record.total_size as u64;
         if let Some(append) = &mut self.partial {
             append.changes.extend_from_slice(part);
             append.end = record.physical_offset as u64 + record.total_size as u64;
         }
+
         if let Some(whole) = self.partial.take_if(|_| header.is_last) {
             self.last = Some(whole);
         }
@@ -317,6 +333,7 @@ impl Replay<'_> {
     fn apply_last(&mut self, is_complete: bool) -> io::Result<()> {
         let Some(Append { place, changes, mut end }) = self.last.take() else { return Ok(()) };
         let next_place = std::mem::replace(&mut self.state.place, place);
+
         let mut rest = &changes[..];
         while !rest.is_empty() {
             match Change::take(&mut rest).map_err(io::Error::other)? {
@@ -330,6 +347,7 @@ impl Replay<'_> {
                 change => self.state.apply(change),
             }
         }
+
         self.state.place = next_place;
         Ok(())
     }
@@ -341,6 +359,7 @@ impl Replay<'_> {
             Ok(None) | Err(ReadError::Damaged { .. }) => return Ok(false),
             Err(e) => return Err(io::Error::other(e)),
         };
+
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Ok(false) };
         *at = record.physical_offset as u64 + record.total_size as u64;
         Ok(!record.properties.is_empty() && key_of(record.properties) == key)

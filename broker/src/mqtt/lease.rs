@@ -45,6 +45,7 @@ impl Poll {
             if !std::mem::take(&mut gateway.has_news) && may_wait {
                 return None;
             }
+
             let result = LeaseResult {
                 is_expired: false,
                 evicted: gateway.row.evicted.iter().chain(&gateway.contested).copied().collect(),

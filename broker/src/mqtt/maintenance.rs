@@ -48,12 +48,14 @@ pub async fn run(broker: Arc<Broker>) {
             tokio::time::sleep(IDLE_TICK).await;
             continue;
         }
+
         let failure = on_tick(&broker, tick, &mut unused_shares).err().filter(|_| broker.role.is_master());
         if let Some(e) = failure.as_ref().filter(|_| !is_failing) {
             warn!("MQTT wills and the expiry of sessions are delayed: {}", e.remark);
         }
         // Most ticks write nothing, so their success does not end a failure.
         is_failing = failure.is_some() || (is_failing && !tick.is_multiple_of(RETENTION_TICKS));
+
         tokio::time::sleep(TICK).await;
     }
 }
@@ -69,6 +71,7 @@ fn on_tick(broker: &Broker, tick: u64, unused_shares: &mut HashSet<String>) -> R
         }
         (next_timeout(state, now_ms()).is_some(), is_too_long(state))
     })?;
+
     if has_timeouts {
         blocking(|| apply_timeouts(broker, now_ms()))?;
     }
@@ -90,6 +93,7 @@ fn next_timeout(state: &State, now_ms: i64) -> Option<Timeout> {
     {
         return Some(Timeout::Lease(*id));
     }
+
     let mut from = Some(0);
     while let Some((connection, id)) =
         from.and_then(|gateway| state.connections.range(ConnectionId { gateway, number: 0 }..).next())
@@ -99,6 +103,7 @@ fn next_timeout(state: &State, now_ms: i64) -> Option<Timeout> {
         }
         from = connection.gateway.checked_add(1);
     }
+
     state.due.first().filter(|(due_ms, _)| *due_ms <= now_ms).map(|(_, id)| Timeout::Due(*id))
 }
 
@@ -136,6 +141,7 @@ pub(super) fn compact(broker: &Broker, expiring_end: u64) -> Result<(), Response
         let oldest = is_old.then(|| decision.state.oldest_row()).flatten();
         oldest.map_or(Ok(false), |key| rewrite(broker, decision, key).map(|()| true))
     })?;
+
     // Each record states the base from before its own changes, so only one more record releases the old ones.
     let recorded = journal::recorded_base(&broker.store).map_err(ResponseError::failed)?;
     if let Some(recorded) = recorded.filter(|base| *base < expiring_end) {
@@ -169,6 +175,7 @@ fn rewrite(broker: &Broker, decision: &mut Decision<'_>, key: RowKey) -> io::Res
             }
         }
     };
+
     decision.change(change);
     Ok(())
 }
@@ -183,6 +190,7 @@ fn copy_retained(
     if row.expires_ms.is_some_and(|expires_ms| expires_ms <= decision.now_ms) {
         return Ok(None);
     }
+
     if let Some(entry) = journal::find_copy(&broker.store, row.copy)?
         && let Some(bytes) = journal::read_intact(&broker.store, &entry)?
         && let Decoded::Record(record) = message::decode(&bytes, bytes.len())
@@ -197,6 +205,7 @@ fn copy_retained(
             ..row
         }));
     }
+
     error!(
         name,
         "a retained MQTT message is lost, because its record is damaged or missing; publish it again"

@@ -26,6 +26,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
             }
         });
     };
+
     gauges("gantry_mqtt_sessions", "MQTT sessions, limited by mqttMaxSessions.", |state, emit| {
         emit(&[("state", "connected")], state.connections.len() as f64);
         emit(&[("state", "offline")], state.due.len() as f64);

@@ -32,6 +32,7 @@ pub fn retained(broker: &Broker, request: &ListRetained) -> Result<HandlerResult
     let (generation, (rows, next)) = broker
         .mqtt
         .with_state(broker, |generation, state| (generation, select_retained(state, request, now_ms())))?;
+
     let mut page = RetainedPage { messages: Vec::new(), next };
     let mut read = |row: &Retained| {
         let Some(entry) = journal::find_copy(&broker.store, row.copy)? else { return Ok(()) };
@@ -42,6 +43,7 @@ pub fn retained(broker: &Broker, request: &ListRetained) -> Result<HandlerResult
         }
         io::Result::Ok(())
     };
+
     if !rows.is_empty() {
         blocking(|| rows.iter().try_for_each(&mut read)).map_err(ResponseError::failed)?;
     }
@@ -62,6 +64,7 @@ pub fn candidates<'a>(
     let prefix = filter.map_or("", |filter| literal_prefix(filter));
     let start = if after < prefix { Bound::Included(prefix) } else { Bound::Excluded(after) };
     let is_exact = filter.is_some_and(|filter| filter == prefix);
+
     let rows = state.retained.range::<str, _>((start, Bound::Unbounded));
     rows.take_while(move |(name, _)| if is_exact { ***name == *prefix } else { name.starts_with(prefix) })
         .map(move |(name, retained)| {
@@ -73,6 +76,7 @@ fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<R
     let limit = (request.limit as usize).clamp(1, MAX_PAGE);
     let mut rows = Vec::new();
     let mut bytes = 0;
+
     let mut candidates = candidates(state, request.filter.as_ref(), &request.after).enumerate().peekable();
     while let Some((scanned, (name, row, is_match))) = candidates.next() {
         if is_match && row.expires_ms.is_none_or(|expires_ms| expires_ms > now_ms) {
@@ -98,6 +102,7 @@ pub fn fetch(broker: &Broker, locations: Vec<Location>) -> Result<HandlerResult,
             Err(ReadError::Io { source, .. }) if source.kind() == io::ErrorKind::Other => None,
             Err(e) => return Err(e.into()),
         };
+
         bytes += record.as_ref().map_or(0, |record| record.len());
         if bytes > PAGE_BYTES && !records.is_empty() {
             break;
@@ -116,6 +121,7 @@ pub fn sessions(state: &State, request: &ListSessions) -> SessionPage {
         .map_or(Bound::Included(&first), Bound::Excluded);
     let ids = state.session_ids.range::<SessionKey, _>((start, Bound::Unbounded));
     let mut ids = ids.take_while(|(key, _)| key.client_id.starts_with(&first.client_id));
+
     let summarize = |(_, id): (_, &u64)| {
         let Session { key, presence, state, .. } = state.session(*id);
         SessionSummary {
@@ -128,6 +134,7 @@ pub fn sessions(state: &State, request: &ListSessions) -> SessionPage {
             will: presence.will.as_ref().map(|will| will.message.name.clone()),
         }
     };
+
     let sessions = ids.by_ref().take((request.limit as usize).clamp(1, MAX_PAGE)).map(summarize).collect();
     SessionPage { sessions, has_more: ids.next().is_some() }
 }
@@ -157,6 +164,7 @@ pub fn backlog(state: &State, broker: &str) -> Backlog {
             let topic = topic_of(split_share(&subscription.filter)?.1)?;
             Some((format!("{topic}@{}", share.group).into(), share.since_ms))
         }));
+
         let unshared = session.state.subscriptions.iter().filter(|subscription| subscription.share.is_none());
         let offset = first_unread(session, broker);
         let since_ms = session.state.positions.since_ms;
@@ -171,6 +179,7 @@ pub fn backlog(state: &State, broker: &str) -> Backlog {
             }
         }
     }
+
     let offsets =
         offsets.into_iter().map(|(topic, offset)| (topic.into_owned(), ReadFrom::Offset { offset }));
     offsets.chain(times.into_iter().map(|(topic, ms)| (topic.into_owned(), ReadFrom::Time { ms }))).collect()

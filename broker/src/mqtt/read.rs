@@ -60,6 +60,7 @@ pub fn read(broker: &Broker, request: Read) -> Result<HandlerResult, ResponseErr
     let Some(list) = broker.mqtt.lists.extend(list, known_topics as usize, topics) else {
         return Ok(HandlerResult::bytes(ReadResult::UnknownList.to_bytes()));
     };
+
     let number = {
         let mut list = list.lock();
         if wait_ms > 0 {
@@ -68,6 +69,7 @@ pub fn read(broker: &Broker, request: Read) -> Result<HandlerResult, ResponseErr
         }
         list.waiting
     };
+
     let timeout = Duration::from_millis(wait_ms.min(MAX_WAIT_MS).into());
     Ok(HandlerResult::suspend(Poll { list, number, from, timeout, queues: Queues::default(), watched: None }))
 }
@@ -90,10 +92,12 @@ impl Lists {
         if is_new {
             lists.insert(id, Arc::new(Mutex::new(List::new())));
         }
+
         let shared = lists.get(&id)?.clone();
         let mut list = shared.lock();
         // Concurrent requests repeat each other's additions.
         let repeated = list.topics.len().checked_sub(known)?;
+
         let before = list.bytes;
         for topic in topics.into_iter().skip(repeated) {
             list.bytes += size_of::<String>() + topic.len();
@@ -103,6 +107,7 @@ impl Lists {
         list.used_at = Instant::now();
         let has_grown = is_new || list.bytes > before;
         drop(list);
+
         while has_grown
             && (lists.len() > MAX_LISTS
                 || lists.values().map(|list| list.lock().bytes).sum::<usize>() > MAX_LIST_BYTES)
@@ -139,6 +144,7 @@ impl List {
         } else {
             self.resolved = 0;
         }
+
         let topics =
             self.topics[self.resolved..].iter().chain(published).filter_map(|topic| broker.topics.get(topic));
         for topic in topics.filter(|topic| perm::is_readable(topic.perm)) {
@@ -146,6 +152,7 @@ impl List {
             let found = ids.filter_map(|id| broker.store.queue_or_create(&topic.topic_name, id));
             queues.extend(found.map(|queue| (queue.uid, queue)));
         }
+
         (self.queues, self.resolved) = (queues.into_values().collect(), self.topics.len());
     }
 }
@@ -167,6 +174,7 @@ impl Poll {
         // Fixed before the topics and their queues are looked at, so that every record before it is found.
         let end = store.readable_end();
         self.queues = self.current_queues(broker)?;
+
         let from = match self.from {
             ReadFrom::End => end,
             ReadFrom::Offset { offset } if offset > store.written() => return Ok(ReadResult::Truncated),
@@ -175,12 +183,14 @@ impl Poll {
                 blocking(|| offset_at(store, &self.queues, ms))?.map_or(end, |at| at.min(end))
             }
         };
+
         let (next, records) = match from {
             // A new master confirms what its predecessor had confirmed only when its slaves have reported.
             _ if from >= end => (from, Vec::new()),
             _ if end - from <= store.cached_bytes() as u64 => merge(store, &self.queues, from, end)?,
             _ => blocking(|| merge(store, &self.queues, from, end))?,
         };
+
         if !broker.is_master_in(generation) {
             return Err(super::master_only_error());
         }
@@ -198,6 +208,7 @@ impl Poll {
             }
             list.queues.clone()
         };
+
         let has_published_topics = self.list.lock().has_published_topics;
         if has_published_topics {
             broker
@@ -231,6 +242,7 @@ impl LongPoll for Poll {
         {
             return None;
         }
+
         self.unwatch(broker);
         Some(result.map(|result| HandlerResult::bytes(result.to_bytes())))
     }
@@ -275,6 +287,7 @@ pub(super) fn merge(
 ) -> Result<(u64, Vec<u8>), ReadError> {
     let (mut entries, next) =
         merge_entries(queues, from, end).map_err(|source| ReadError::Io { at: from, source })?;
+
     let fitting = count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES);
     let mut records = Vec::new();
     let count = store.read_until_damage(&entries[..fitting], &mut records)?;
@@ -285,6 +298,7 @@ fn merge_entries(queues: &[Arc<Queue>], from: u64, mut end: u64) -> io::Result<(
     let starts = queues.iter().map(|queue| (queue, queue.offset_at(from)));
     let starts: Vec<_> = starts.filter(|(queue, first)| *first < queue.next()).collect();
     let per_queue = MIN_PER_QUEUE.max(MAX_RECORDS / starts.len().max(1));
+
     let mut entries = Vec::new();
     for (queue, first) in starts {
         let before = entries.len();
@@ -292,6 +306,7 @@ fn merge_entries(queues: &[Arc<Queue>], from: u64, mut end: u64) -> io::Result<(
         // Other queues' records after this one could overtake the rest of this queue.
         end = entries.get(before + per_queue).map_or(end, |unread| unread.physical.min(end));
     }
+
     entries.retain(|entry| (from..end).contains(&entry.physical));
     entries.sort_unstable_by_key(|entry| entry.physical);
     Ok((entries, end))

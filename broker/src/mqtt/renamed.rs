@@ -12,6 +12,7 @@ pub fn adapt(state: &SessionState, home: &str) -> Option<SessionState> {
     if old_number.is_empty() || old_number != new_number {
         return None;
     }
+
     let mut adapted = state.clone();
     let starts = adapted.subscriptions.iter_mut().map(|subscription| &mut subscription.start);
     let offsets = starts.chain([&mut adapted.positions]).flat_map(|positions| &mut positions.offsets);

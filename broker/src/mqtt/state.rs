@@ -211,10 +211,12 @@ impl State {
 
     fn put_session(&mut self, id: u64, session: Box<Session>) {
         self.remove_session(id);
+
         let user = &session.key.user;
         self.usage.sessions.add(user.clone(), 1);
         self.usage.session_bytes.add(user.clone(), session_bytes(&session));
         session.state.subscriptions.iter().for_each(|subscription| self.join_share(user, subscription));
+
         self.index_presence(id, &session.presence);
         self.session_ids.insert(session.key.clone(), id);
         self.sessions.insert(id, Placed { row: session, place: self.place });
@@ -224,10 +226,12 @@ impl State {
 
     fn remove_session(&mut self, id: u64) {
         let Some(Placed { row: session, place }) = self.sessions.remove(&id) else { return };
+
         let user = &session.key.user;
         self.usage.sessions.remove(user, 1);
         self.usage.session_bytes.remove(user, session_bytes(&session));
         session.state.subscriptions.iter().for_each(|subscription| self.leave_share(user, subscription));
+
         self.unindex_presence(id, &session.presence);
         self.session_ids.remove(&session.key);
         self.places.remove(place);
@@ -237,9 +241,11 @@ impl State {
         let Some(Placed { row: mut session, place }) = self.sessions.remove(&id) else { return };
         self.unindex_presence(id, &session.presence);
         self.index_presence(id, &presence);
+
         let [before, after] =
             [&session.presence, &presence].map(|presence| will_bytes(presence.will.as_deref()));
         self.usage.resize_session(&session.key.user, before, after);
+
         session.presence = presence;
         self.sessions.insert(id, Placed { row: session, place });
     }
@@ -263,9 +269,11 @@ impl State {
         let all = &mut session.state.subscriptions;
         let found = all.binary_search_by(|known| known.filter.as_str().cmp(filter));
         let old = found.ok().map(|index| all.remove(index));
+
         let [before, after] = [&old, &new].map(|one| one.as_ref().map_or(0, subscription_bytes));
         self.usage.resize_session(user, before, after);
         old.iter().for_each(|old| self.leave_share(user, old));
+
         if let Some(new) = new {
             self.join_share(user, &new);
             // Most sessions have one or two subscriptions, for which the usual growth would double the memory.

@@ -25,6 +25,7 @@ pub fn write(
         return Err(ResponseError::shutting_down());
     }
     check_unflushed(broker)?;
+
     let (generation, verdicts) = journal::commit(broker, |decision| decision.write(header, entries))?;
     Ok(when_durable(broker, generation, &verdicts.map_err(ResponseError::failed)?))
 }

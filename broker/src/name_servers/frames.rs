@@ -40,6 +40,7 @@ impl Frames {
         let mut ranges = Vec::new();
         let mut start = 0;
         let mut bytes = 0;
+
         for (at, size) in snapshot.topics.iter().map(|topic| size(topic)).enumerate() {
             if bytes + size > limit && at > start {
                 ranges.push(start..at);
@@ -47,6 +48,7 @@ impl Frames {
             }
             bytes += size;
         }
+
         ranges.push(start..snapshot.topics.len());
         Frames { snapshot, ranges, supports_parts, is_changed }
     }
@@ -59,6 +61,7 @@ impl Frames {
         let Snapshot { topics, version, deleted, .. } = &self.snapshot;
         let range = &self.ranges[frame];
         let name = |at: usize| topics.get(at).map(|topic| topic.topic_name.clone());
+
         let gantry_part = match deleted {
             None if self.count() == 1 => None,
             None => {
@@ -70,11 +73,13 @@ impl Frames {
             }
             Some(_) => Some(Part::default()),
         };
+
         // A name server overwrites known topics only if the version differs from that of the previous frame. Unchanged
         // topics keep theirs, or the periodic registration would undo `wipeWritePerm`.
         let later_frames = if self.is_changed { (self.count() - 1 - frame) as i64 } else { 0 };
         let data_version =
             DataVersion { timestamp: version.timestamp - VERSION_STEP * later_frames, ..*version };
+
         let listed = topics[range.clone()].iter().map(|topic| (topic.topic_name.clone(), (**topic).clone()));
         let listed = TopicConfigSerializeWrapper { data_version, topic_config_table: listed.collect() };
         RegisterBrokerBody {

@@ -110,6 +110,7 @@ impl NameServer {
             _ = membership.wait_for(|membership| *membership == Membership::Leaving) => {}
             () = self.keep_registered(&mut connected) => {}
         }
+
         if let Some(connected) = connected {
             self.unregister(&connected).await;
         }
@@ -127,12 +128,14 @@ impl NameServer {
             if *self.membership.borrow() != Membership::Listed {
                 return;
             }
+
             let name_server = &self.name;
             match logger.on_failed(Instant::now()) {
                 Some(LogEvent::StillFailing) => warn!(name_server, "still not registered, retrying: {error}"),
                 Some(_) => info!(name_server, "not registered, retrying: {error}"),
                 None => {}
             }
+
             self.report(Event::NotRegistered).await;
             sleep(retry_after(failures)).await;
         }
@@ -152,6 +155,7 @@ impl NameServer {
         let connected =
             slot.insert(Connected { client, sent_address: None, is_registered: false, last: None });
         let moved = || format!("its name no longer resolves to {peer}");
+
         loop {
             let period = *self.rounds.borrow_and_update();
             let registration = if self.external {
@@ -163,6 +167,7 @@ impl NameServer {
                 self.rounds.changed().await.map_err(|e| e.to_string())?;
                 continue;
             };
+
             let broker = &self.registrations.broker;
             // A name server drops a broker when its connection closes, so keep the old connection until the new one has
             // registered.
@@ -171,11 +176,13 @@ impl NameServer {
             } else {
                 None
             };
+
             let (registered, generation) = tokio::select! {
                 result = connected.update_registration(broker, &registration, period, self.external) => result?,
                 () = resolver.moved_from(peer) => return Err(moved()),
             };
             drop(outdated);
+
             connected.is_registered = true;
             match logger.on_registered() {
                 Some(LogEvent::Registered) => info!(name_server = self.name, %peer, "registered"),
@@ -183,6 +190,7 @@ impl NameServer {
                 None => {}
             }
             self.report(Event::Registered { master: master(broker, registered), generation }).await;
+
             tokio::select! {
                 Ok(()) = self.rounds.changed() => {}
                 () = connected.client.outdated() => {}
@@ -222,6 +230,7 @@ impl Connected {
         // Record the address first: a cancelled request may still take effect.
         let before = self.sent_address.replace(address.clone());
         let registered = self.register(broker, registration, period).await?;
+
         if let Some(before) = before.filter(|before| before != address) {
             // Unregister the old address last, so that the broker never drops out of the routes.
             let left = namesrv::unregister_broker(&self.client, &identity(broker, &before)).await;
@@ -248,12 +257,14 @@ impl Connected {
         let supports_parts = last.as_ref().is_some_and(|last| last.supports_parts);
         let last = last.filter(|last| last.scope == *scope);
         let since = last.as_ref().filter(|last| last.is_incremental && last.period == period);
+
         let frames = blocking(|| {
             let changes = since.and_then(|last| broker.topics.changes_since(last.generation));
             let snapshot = decide_topics(changes.unwrap_or_else(|| broker.topics.snapshot()), scope);
             let is_changed = last.as_ref().is_none_or(|last| last.version != snapshot.version);
             Frames::new(snapshot, supports_parts, is_changed)
         });
+
         let is_full = frames.snapshot.deleted.is_none();
         let mut registered = Registered::default();
         for frame in 0..frames.count() {
@@ -265,6 +276,7 @@ impl Connected {
                 return Err("it has dropped the earlier registration".to_owned());
             }
         }
+
         let supports_parts = registered.was_registered.is_some();
         let generation = frames.snapshot.generation;
         self.last = Some(Sent {

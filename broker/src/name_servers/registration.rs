@@ -134,11 +134,13 @@ pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
     if permission & READ_WRITE == READ_WRITE {
         return snapshot;
     }
+
     if scope.opened {
         snapshot.topics.iter_mut().for_each(|topic| Arc::make_mut(topic).perm &= permission);
     } else {
         snapshot.topics.clear();
     }
+
     // Only the timestamp is free to change: the counter tracks topic changes and the state version tracks elections.
     let timestamp = version.timestamp - i64::from(READ_WRITE - permission);
     Snapshot { version: DataVersion { timestamp, ..snapshot.version }, ..snapshot }

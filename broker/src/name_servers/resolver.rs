@@ -32,6 +32,7 @@ impl Resolver {
         if let Ok(fixed) = self.name.parse() {
             return Ok(vec![fixed]);
         }
+
         let name = &self.name;
         let lookup = self.pending.get_or_insert_with(|| tokio::spawn(look_up(name.clone())));
         let looked_up = timeout(LOOKUP_TIMEOUT, lookup).await.map_err(|_| {
@@ -40,6 +41,7 @@ impl Resolver {
                 format!("look up {name}: no response within {LOOKUP_TIMEOUT:?}"),
             )
         })?;
+
         self.pending = None;
         self.next = Instant::now() + LOOKUP_INTERVAL;
         let fail = |source: io::Error| io::Error::new(source.kind(), format!("look up {name}: {source}"));

@@ -36,12 +36,14 @@ pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), Resp
     if batch.acks.is_empty() {
         return Err(ResponseError::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
     }
+
     for ack in &batch.acks {
         let Some((source, offsets)) = Source::parse(&ack.source).zip(ack.offsets(remaining)) else {
             let remark =
                 format!("a batch needs r of 0, 1 or 2, b in Base64, and at most {MAX_BATCH} messages");
             return Err(ResponseError::illegal_message(remark));
         };
+
         remaining -= offsets.len();
         let group = &ack.consumer_group;
         let Some(subscription) = pop_state.get(&source.topic(&ack.topic, group), group) else { continue };
@@ -73,6 +75,7 @@ pub fn change(
     let mut state = subscription.lock();
     let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| not_in_flight(r))?;
     let offset = r.offset as u64;
+
     if let Some(failures @ 2..) = extensions.failures {
         slot.queue_state.add_attempts(offset, handle.popped_ms, failures - 1);
     }
@@ -81,9 +84,11 @@ pub fn change(
     {
         context.pop.polling.wake(subscription.origin(), &subscription.group);
     }
+
     let changed = slot.queue_state.change(offset, handle.popped_ms, now_ms, to);
     let inflight = changed.map_err(|_| not_in_flight(r))?;
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
+
     let invisible_time = inflight.until_ms - inflight.popped_ms;
     Ok(ChangeInvisibleTimeReply {
         pop_time: inflight.popped_ms,
@@ -107,10 +112,12 @@ fn find<'r>(
 ) -> Result<(Handle<'r>, Arc<Subscription>), ResponseError> {
     let remark = || format!("extraInfo[{:.200}] is not a receipt handle", r.extra_info);
     let handle = Handle::parse(&r.extra_info).ok_or_else(|| ResponseError::illegal_message(remark()))?;
+
     let topic = find_topic(context, &handle.source.topic(&r.topic, &r.consumer_group))?;
     if !(0..topic.read_queue_nums).contains(&r.queue_id) {
         return Err(ResponseError::illegal_message(illegal_queue(&topic, r.queue_id)));
     }
+
     let subscription = context.pop.state(context)?.get(&topic.topic_name, &r.consumer_group);
     Ok((handle, subscription.ok_or_else(|| not_in_flight(r))?))
 }
@@ -126,6 +133,7 @@ fn ack_offset(
     let queue_state = &mut state.slots.get_mut(&queue).ok_or(InvalidHandle::Superseded)?.queue_state;
     let was_full = queue_state.in_flight() >= context.config.pop.in_flight_per_queue;
     let inflight = queue_state.ack(offset, popped_ms)?;
+
     let mut blocking = queue_state
         .invisible()
         .filter(|(_, other)| inflight.holder.is_none() || other.holder == inflight.holder);

@@ -66,11 +66,13 @@ impl LongPoll for Query {
         if broker.budgets.memory.resize(&mut self.memory, bytes).is_err() {
             return false;
         }
+
         let connections =
             broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options())).clone();
         let servers = broker.live.load().name_servers.clone();
         let topic = self.request.topic.clone();
         let queues = self.queues.clone();
+
         self.lookup.spawn(async move {
             let _ = queues.set(look_up(&connections, &servers, &topic).await);
             wake_handle.wake();
@@ -115,6 +117,7 @@ fn readable_queues(topic: &str, groups: &[QueueData]) -> Vec<MessageQueue> {
         };
         queues.extend((0..group.read_queue_nums).map(queue));
     }
+
     queues.sort();
     queues
 }
@@ -125,6 +128,7 @@ fn assign(broker: &Broker, r: &QueryAssignment, queues: &[MessageQueue]) -> Opti
         None if r.topic.starts_with(RETRY_PREFIX) => (MessageRequestMode::Pull, 0),
         None => (broker.config.pop.default_mode, 0),
     };
+
     let chosen = decide(r, mode, neighbours, &broker.clients.consumer_ids(&r.consumer_group), queues)?;
     let assignment = |message_queue| MessageQueueAssignment { attachments: None, message_queue, mode };
     Some(MessageQueueAssignments { message_queue_assignments: chosen.into_iter().map(assignment).collect() })
@@ -146,10 +150,12 @@ fn decide(
     if pops && (neighbours == 0 || neighbours + 1 >= clients.len()) {
         return Some(queues.iter().map(|queue| MessageQueue { queue_id: -1, ..queue.clone() }).collect());
     }
+
     let own = clients.iter().position(|client| *client == r.client_id)?;
     if pops && clients.len() > queues.len() {
         return Some([queues[own % queues.len()].clone()].into());
     }
+
     let start =
         |client: usize| client * (queues.len() / clients.len()) + client.min(queues.len() % clients.len());
     let mut chosen = BTreeSet::new();

@@ -65,11 +65,13 @@ impl Journal {
         let Some(queue) = store.queue(PROGRESS_TOPIC, QUEUE) else { return Ok(Default::default()) };
         let Some(last) = queue.last_entry(true)? else { return Ok(Default::default()) };
         let (base, ..) = read(store, &last)?;
+
         let mut entries = Vec::new();
         queue.entries(base, queue.next().saturating_sub(base) as usize, true, &mut entries)?;
         if entries.first().is_none_or(|first| first.queue_offset != base) {
             return Ok(Default::default());
         }
+
         let mut states = BTreeMap::new();
         let mut text = Vec::new();
         for entry in entries {
@@ -84,6 +86,7 @@ impl Journal {
                 rows.into_iter().for_each(|row| replay(&mut states, row));
             }
         }
+
         Ok((Journal { base: Some(base), ..Journal::default() }, states))
     }
 
@@ -107,6 +110,7 @@ impl Journal {
         let first = queue.next();
         let physical = replica.store.written();
         let pieces = text.len().div_ceil(CHUNK_BYTES);
+
         for (number, piece) in text.chunks(CHUNK_BYTES).enumerate() {
             let is_last = number + 1 == pieces;
             let base = if is_snapshot && is_last { Some(first) } else { self.base };
@@ -118,6 +122,7 @@ impl Journal {
                 Ok(())
             })?;
         }
+
         *self = if is_snapshot {
             Journal {
                 base: Some(first),

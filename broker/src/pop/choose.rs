@@ -15,10 +15,12 @@ pub fn decide_order<T>(
     if by_priority(turn + 1) > by_priority(turn) {
         return queues.into_iter().rev().chain(retries).collect();
     }
+
     // Count each kind of turn separately, or some queues would never come first.
     let turn = turn - by_priority(turn);
     rotate(&mut queues, turn - turn / RETRIES_FIRST);
     rotate(&mut retries, turn / RETRIES_FIRST);
+
     let (first, then) =
         if (turn + 1).is_multiple_of(RETRIES_FIRST) { (retries, queues) } else { (queues, retries) };
     first.into_iter().chain(then).collect()

@@ -21,6 +21,7 @@ pub fn start(
     if r.consumer_group.len() > MAX_GROUP {
         return Err(ResponseError::no_group(format!("the group name is longer than {MAX_GROUP} bytes")));
     }
+
     let subscription = pop_state.get_or_create(&r.topic, &r.consumer_group);
     if let Some(start_ms) = r.start_time {
         find_consumer_group(context, &r.consumer_group, &r.topic)?;
@@ -31,5 +32,6 @@ pub fn start(
             blocking(|| pop_state.save_early(context, &subscription));
         }
     }
+
     Ok(StartPopGroupReply { broker_time: now_ms, age: subscription.age_ms(context) })
 }

@@ -26,6 +26,7 @@ pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
         {
             pause = Duration::ZERO;
         }
+
         if !state.is_empty() && saved.elapsed() >= context.config.ha.offset_interval {
             saved = Instant::now();
             let failure = blocking(|| state.save(context)).err().filter(|_| context.role.is_master());
@@ -34,10 +35,12 @@ pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
             }
             is_failing = failure.is_some();
         }
+
         if swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();
             context.pop.polling.sweep();
         }
+
         tokio::select! {
             _ = ended.wait_for(|ended| *ended) => return,
             () = tokio::time::sleep(pause) => {}

@@ -34,6 +34,7 @@ pub fn set(
     // The topic and the group need not exist here: consumers query any broker, so tools configure all of them.
     let named = topics::check_name(&mode.topic).and_then(|()| groups::check_name(&mode.consumer_group));
     named.map_err(ResponseError::invalid)?;
+
     let is_new = modes.get(&mode.topic, &mode.consumer_group).is_none();
     let (used, held) = (modes.table.read().len(), || Some(modes.usage.held()?.entries));
     remoting::shares::decide(MAX_MODES, used, held, is_new.into()).map_err(|exceeded| {
@@ -42,6 +43,7 @@ pub fn set(
             "at most {MAX_MODES} request modes are allowed{reason}; set defaultMessageRequestMode instead"
         ))
     })?;
+
     let apply = |changes: &mut Vec<Change>| {
         modes.put(mode.clone())?;
         changes.push(Change::PutRequestMode(mode));
@@ -87,6 +89,7 @@ impl RequestModes {
             if self.table.write().insert(key.clone(), mode).is_none() {
                 self.usage.replace(&key, Size::default(), Size { entries: 1, ..Size::default() });
             }
+
             if journal.is_stale(self.table.read().len())
                 && let Err(e) = journal.rewrite(&self.table.read())
             {
@@ -100,6 +103,7 @@ impl RequestModes {
     pub fn replace(&self, all: MessageRequestModes) -> io::Result<()> {
         let modes = all.message_request_mode_map.into_values().flat_map(BTreeMap::into_values);
         let table = modes.map(|mode| (key(&mode.topic, &mode.consumer_group), mode)).collect();
+
         let mut journal = self.journal.lock();
         if *self.table.read() != table {
             journal.rewrite(&table)?;

@@ -56,6 +56,7 @@ fn long_poll(
     if context.is_stopping() {
         return Err(ResponseError::shutting_down());
     }
+
     let expression = expression.unwrap_or("").to_owned();
     let params = WaitParams {
         queue_id: request.queue_id,
@@ -64,6 +65,7 @@ fn long_poll(
         holder: request.holder(),
         expression,
     };
+
     Ok(HandlerResult::suspend(Poll {
         registration: WaitPosition {
             key: offsets::key(&request.topic, &request.group),
@@ -114,6 +116,7 @@ impl Poll {
                 polling_full: self.is_rejected,
             });
         }
+
         let code = if self.is_rejected { ResponseCode::POLLING_FULL } else { ResponseCode::POLLING_TIMEOUT };
         HandlerResult::Ready(pass.response.into_reply(code))
     }
@@ -126,6 +129,7 @@ impl Poll {
         let bytes = 2 * (key.len() + params.expression.len())
             + self.request.selector.tags.bytes()
             + self.open.len() * per_queue;
+
         broker.budgets.pops.resize(&mut self.place, 1)?;
         broker.budgets.memory.resize(&mut self.memory, bytes.saturating_sub(SUSPENDED_BYTES))
     }
@@ -160,6 +164,7 @@ impl LongPoll for Poll {
                 return Some(last.transpose().map(|pass| self.to_response(pass.unwrap_or_default())));
             }
         };
+
         (self.open, self.is_waiting) = (pass.open, pass.is_waiting);
         self.open.sort_unstable_by_key(|queue| queue.uid);
         if let Some((wake_handle, watched)) = &self.watch
@@ -175,12 +180,14 @@ impl LongPoll for Poll {
         let is_head =
             broker.pop.polling.join(&mut self.registration, wake_handle.clone(), &broker.config.pop);
         let is_head = is_head.filter(|is_head| self.reserve(broker, *is_head).is_ok());
+
         if is_head == Some(true) {
             for queue in &self.open {
                 broker.suspended_pulls.watch(queue, wake_handle.clone(), self.request.selector.tags.clone());
             }
             self.watch = Some((wake_handle, std::mem::take(&mut self.open)));
         }
+
         self.is_rejected = is_head.is_none();
         is_head.is_some()
     }

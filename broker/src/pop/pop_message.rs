@@ -94,6 +94,7 @@ impl PopRequest {
             let remark = format!("attemptId has {} bytes, the limit is {MAX_ATTEMPT_ID}", id.len());
             return Err(ResponseError::invalid(remark));
         }
+
         Ok(PopRequest {
             topic: r.topic.to_string(),
             group: r.consumer_group.to_string(),
@@ -149,9 +150,11 @@ impl PopRequest {
         let pop_state = context.pop.state(context)?;
         let topic = self.check_topic(context)?;
         let group = find_consumer_group(context, &self.group, &self.topic)?;
+
         let attempt_id = self.attempt_id.as_deref();
         let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
+
         let mut pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
         let mut failure = None;
         for (subscription, id) in self.queue_refs(context, &pop_state, &own, (&topic, &group), &params)? {
@@ -164,9 +167,11 @@ impl PopRequest {
             pass.response.fields.rest_num +=
                 slot.queue.bounds().1.saturating_sub(slot.queue_state.next()) as i64;
         }
+
         if pass.response.messages == 0 {
             return failure.map_or(Ok(pass), Err);
         }
+
         if self.is_pop {
             own.lock().turn += 1;
             context.rates.found.fetch_add(1, Relaxed);
@@ -180,6 +185,7 @@ impl PopRequest {
             let remark = format!("the broker[{}] pop message is forbidden", catalog.address().ip());
             return Err(ResponseError::no_permission(remark));
         }
+
         let name = &self.topic;
         let topic = find_topic(catalog, &self.topic)?;
         if !perm::is_readable(topic.perm) {
@@ -207,6 +213,7 @@ impl PopRequest {
         } else {
             pop_state.get(name, group).unwrap_or_else(|| Arc::new(Subscription::new(name, group)))
         };
+
         let start = if *name == self.topic { self.start } else { Start::First };
         if subscription.fill(catalog, topic.read_queue_nums as u32, start)? {
             // Persist the start offsets: choosing them again after a crash would skip the messages sent in between.
@@ -226,6 +233,7 @@ impl PopRequest {
     ) -> Result<Vec<QueueRef>, ResponseError> {
         let ids = self.queue_id.map_or(0..topic.read_queue_nums as u32, |id| id..id + 1);
         let queues = ids.map(|id| (own.clone(), id)).collect();
+
         let mut retries = Vec::new();
         for name in Source::RETRIES.map(|source| source.topic(&self.topic, &self.group)) {
             if let Some(retry) =
@@ -235,6 +243,7 @@ impl PopRequest {
                 retries.extend((0..retry.read_queue_nums as u32).map(|id| (subscription.clone(), id)));
             }
         }
+
         if self.orderly {
             // Orderly pops create no retries, but the retry queues also hold resent dead letters.
             let mut queue_refs: Vec<QueueRef> = decide_order(queues, retries, own.lock().turn, 0);
@@ -267,6 +276,7 @@ impl PopRequest {
                 slot.queue_state.mark_in_flight(params, &[], min);
             }
         }
+
         let Offer { mut redeliver, max_new } =
             slot.queue_state.offer(params, self.max_messages - pass.response.messages);
         let max_new = max_new.min(limits.in_flight_per_queue.saturating_sub(slot.queue_state.in_flight()));
@@ -276,6 +286,7 @@ impl PopRequest {
         if max_new > 0 || is_archived {
             pass.open.push(slot.queue.clone());
         }
+
         let mut bytes = Vec::new();
         let (mut found, next) = if is_archived {
             redeliver.retain(|offset| *offset < min);
@@ -306,6 +317,7 @@ impl PopRequest {
             }
             (found, next)
         };
+
         found.retain(|(record, _)| {
             if record.topic == self.topic {
                 retry_owner::is_visible_to(record, &self.group)
@@ -313,6 +325,7 @@ impl PopRequest {
                 retry_owner::popped_topic(record, &self.group).is_some()
             }
         });
+
         let mut attempts = vec![0; found.len()];
         if self.is_pop {
             let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
@@ -327,6 +340,7 @@ impl PopRequest {
             slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
             pop_state.on_delivered(&self.group, offsets.len());
         }
+
         pass.response.add(&context.config.name, &self.topic, &found, &attempts);
         pass.is_full |= pass.response.messages >= self.max_messages;
         Ok(())
@@ -346,6 +360,7 @@ impl PopRequest {
         let used = pass.response.body.len();
         let mut next = slot.queue_state.next();
         let room = max_bytes(context).saturating_sub(used);
+
         let has_room = archived::read_in_flight(context, slot, (redeliver, min), room, bytes);
         match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {
             Ok(upcoming) => {
@@ -365,6 +380,7 @@ impl PopRequest {
             Err(failed) if bytes.is_empty() => return Err(failed.into()),
             Err(_) => {}
         }
+
         // Only the first message of a response may exceed the limit.
         if used > 0 && bytes.len() > room {
             bytes.clear();
@@ -402,6 +418,7 @@ pub(super) fn read<'b>(
     if entries.is_empty() {
         return Ok(Vec::new());
     }
+
     let entries = &entries[..pull_message::read_records(replica, entries, bytes)?];
     let mut rest = &bytes[..];
     let decode = |entry: &Entry| {

@@ -203,6 +203,7 @@ impl QueueState {
                 self.undo_early_acks();
             }
         }
+
         let popped_ms = params.now_ms;
         let orderly = params.orderly;
         let until_ms = popped_ms.saturating_add(params.invisible_ms.max(1));
@@ -278,10 +279,12 @@ impl QueueState {
         if to.renew && (invisible_ms <= 0 || now_ms.saturating_add(invisible_ms) <= old.until_ms) {
             return Ok(old);
         }
+
         let popped_ms = if old.orderly || to.renew { popped_ms } else { now_ms.max(popped_ms + 1) };
         let until_ms = now_ms.max(popped_ms).saturating_add(invisible_ms).max(popped_ms + 1);
         let from_ms = (now_ms > popped_ms).then_some(now_ms);
         let inflight = InFlight { popped_ms, until_ms, from_ms, changed: !to.renew, suspended, ..old };
+
         self.set(offset, Some(inflight));
         Ok(inflight)
     }
@@ -321,6 +324,7 @@ impl QueueState {
             .filter(|(_, inflight)| !inflight.acked)
             .map(|(offset, _)| *offset)
             .collect();
+
         passed.iter().for_each(|offset| self.complete(*offset));
         self.next = self.next.max(offset);
         passed.len()

@@ -46,6 +46,7 @@ impl PopResponse {
             queue_id: first.queue_id as u32,
             queue_offset: 0,
         };
+
         let source = handle.source as u8;
         let queue = handle.queue_id;
         let offsets: Vec<String> = found.iter().map(|(record, _)| record.queue_offset.to_string()).collect();
@@ -58,6 +59,7 @@ impl PopResponse {
             }
             append_entry(counts, format!("{source} {queue} {}", attempts.iter().min().unwrap_or(&0)));
         }
+
         for (one, attempts) in found.iter().zip(attempts) {
             self.push(topic, one, *attempts, Handle { queue_offset: one.0.queue_offset as u64, ..handle });
         }
@@ -72,6 +74,7 @@ impl PopResponse {
         if !needs_handle && attempts == 0 {
             return self.body.extend_from_slice(bytes);
         }
+
         let with_handle = properties::with(record.properties, names::POP_HANDLE, &handle.to_string());
         let (topic, properties) = if with_handle.len() <= MAX_PROPERTIES {
             (topic, with_handle)

@@ -43,6 +43,7 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
     let mut has_more = false;
     let period = now_ms / CHECK_TIMES_MS;
     let checks_times = pop_state.times_checked.swap(period, Relaxed) != period;
+
     for subscription in pop_state.all() {
         let reviver = Reviver { context, pop_state, subscription: &subscription, now_ms };
         let mut moved = 0;
@@ -60,6 +61,7 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
             context.pop.polling.wake(subscription.origin(), &subscription.group);
         }
     }
+
     let before = pop_state.recount();
     let may_have_limited =
         remoting::shares::decide(context.config.pop.in_flight, before, || Some(before), 1).is_err();
@@ -114,10 +116,12 @@ impl Reviver<'_> {
         if slot.due_ms > now_ms && !is_near_limit {
             return 0;
         }
+
         let min = slot.queue.bounds().0;
         if slot.queue_state.committed() < min && !cold::covers(self.context, &slot.queue.topic) {
             counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
         }
+
         // Failing consumers back off for hours, and their messages would use up the in-flight limit. `changed` means
         // that the consumer has changed the invisible time.
         let is_postponed = |inflight: &InFlight| {
@@ -129,6 +133,7 @@ impl Reviver<'_> {
         let expired = slot.queue_state.invisible().filter(|(_, inflight)| inflight.until_ms <= now_ms);
         let postponed = slot.queue_state.invisible().filter(|(_, inflight)| is_postponed(inflight));
         let mut due: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
+
         let mut bytes = Vec::new();
         if due.iter().any(|(offset, inflight)| *offset < min && !inflight.orderly) {
             due.retain(|(offset, _)| *offset < min);
@@ -145,6 +150,7 @@ impl Reviver<'_> {
                 due.retain(|(offset, _)| found.contains(offset));
             }
         }
+
         let copied = self.copy(slot, &due, &bytes).unwrap_or_else(|| vec![false; due.len()]);
         let mut moved = 0;
         for ((offset, inflight), is_copied) in due.iter().zip(copied) {
@@ -156,6 +162,7 @@ impl Reviver<'_> {
             moved += 1;
             self.context.stats.on_failed(&self.subscription.group);
         }
+
         counters.revived.fetch_add(moved as u64, Relaxed);
         slot.due_ms =
             slot.queue_state.invisible().map(|(_, inflight)| inflight.until_ms).min().unwrap_or(i64::MAX);
@@ -172,10 +179,12 @@ impl Reviver<'_> {
         {
             return None;
         }
+
         let group = context.groups.get(&self.subscription.group)?;
         let mut bytes = Vec::new();
         let mut batch = Batch::default();
         batch.set_role_generation(self.pop_state.generation);
+
         let records = if archived.is_empty() {
             let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
             entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
@@ -183,11 +192,13 @@ impl Reviver<'_> {
         } else {
             cold::decode_all(archived).collect()
         };
+
         let pushed = records
             .iter()
             .zip(due)
             .map(|((record, _), (_, inflight))| self.push(&group, record, inflight, &mut batch));
         let numbers: Vec<Option<usize>> = pushed.collect();
+
         if !batch.is_empty() {
             append::append(context, &mut batch, Instant::now());
         }
@@ -216,6 +227,7 @@ impl Reviver<'_> {
         if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;
         }
+
         let copy = NewRecord {
             topic: &topic,
             queue_id: 0,
@@ -224,6 +236,7 @@ impl Reviver<'_> {
             properties: &properties,
             ..copy
         };
+
         if inflight.until_ms > self.now_ms {
             return self.context.timers.schedule(self.context, batch, &copy, inflight.until_ms).ok();
         }

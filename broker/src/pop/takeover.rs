@@ -85,6 +85,7 @@ impl ReviveLog {
         let entry: ReviveRecord = serde_json::from_slice(record.body).map_err(|e| {
             io::Error::other(format!("the revive record at {} cannot be read: {e}", record.physical_offset))
         })?;
+
         let history = self.0.entry((entry.topic, entry.group, entry.queue)).or_default();
         let delivery = |offset| Delivery { offset, popped_ms: entry.popped_ms, start: entry.start };
         match tag {
@@ -113,6 +114,7 @@ impl ReviveLog {
                 each_record(store, &queue, from..queue.next(), |record| self.add(record))?;
             }
         }
+
         let mut delivered = Delivered::new(store);
         let mut rows = Vec::new();
         let mut in_flight = 0;
@@ -120,17 +122,20 @@ impl ReviveLog {
             let (topic, group, id) = &key;
             let next = history.next(position.offset(group, topic, *id), position.asked_ms);
             let Some((queue, next)) = store.queue(topic, *id).zip(next) else { continue };
+
             let mut unacked = BTreeMap::new();
             for (offset, inflight) in history.unacked().filter(|(offset, _)| *offset < next) {
                 if !is_revived(store, &mut delivered, &key, &queue, offset, &inflight)? {
                     unacked.insert(offset, inflight);
                 }
             }
+
             let mut queue_state = QueueState::with_unacked(next, unacked);
             in_flight += queue_state.in_flight();
             catalog.offsets.set(group, topic, *id as i32, queue_state.committed() as i64);
             rows.push((key, Change::Whole(queue_state.take_snapshot())));
         }
+
         Journal::default().write(catalog, store.role_generation(), &rows, true).map(|()| in_flight)
     }
 }

@@ -87,6 +87,7 @@ impl Polling {
                     list.wake_handles.extract_if(.., |_, wake_handle| wake_handle.connection == stuck);
                 stalled.for_each(|(_, wake_handle)| wake_handle.wake());
             }
+
             list.swept = head(list);
             list.wake_head();
         }
@@ -126,6 +127,7 @@ impl Polling {
             inner.waiting += 1;
             inner.last_number += 1;
         }
+
         let number = *position.number.get_or_insert(inner.last_number);
         let list = inner
             .wait_lists
@@ -141,6 +143,7 @@ impl Polling {
         let Some(number) = position.number.take() else { return };
         let mut inner = self.inner.lock();
         inner.waiting -= 1;
+
         let Some(wait_lists) = inner.wait_lists.get_mut(&position.key) else { return };
         let Some(list) = wait_lists.get_mut(&position.params) else { return };
         list.wake_handles.remove(&number);

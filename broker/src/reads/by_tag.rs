@@ -41,12 +41,14 @@ impl ByTag<'_> {
             complete &=
                 self.scan(&replica.store, queue, MAX_SCANNED / queues.len() as u64, &mut candidates)?;
         }
+
         if candidates.is_empty() && !complete {
             return Err(ResponseError::failed(format!(
                 "tag {} not found: a query scans at most {MAX_SCANNED} messages of topic {}; narrow the time range",
                 self.tag, self.topic
             )));
         }
+
         candidates.sort_unstable_by_key(|entry| Reverse(entry.physical));
         let records = candidates.iter().filter_map(|entry| match replica.store.read_record(entry.physical) {
             Ok(record) => self.has_tag(&record).then_some(Ok(record)),
@@ -68,6 +70,7 @@ impl ByTag<'_> {
         let mut end =
             store.offset_at_or_after(queue, self.times.end().saturating_add(1))?.min(queue.bounds().1);
         let begin = first.max(end.saturating_sub(budget));
+
         let code = tags_code(Some(self.tag));
         let enough = found.len() + self.max;
         let mut entries = Vec::new();
@@ -80,6 +83,7 @@ impl ByTag<'_> {
             found.extend(matching.take(enough - found.len()));
             end = from;
         }
+
         Ok(begin == first)
     }
 

@@ -42,11 +42,13 @@ impl Cursor {
             self.next = 0;
             return Ok(());
         };
+
         // Includes unconfirmed records: anything derived from one comes later in the log and is truncated with it.
         let min = queue.bounds().0;
         let max = queue.next();
         // The cursor is past the end if a power loss dropped the log's tail. Those offsets will be reused.
         self.next = self.next.clamp(min, max);
+
         let mut entries = Vec::with_capacity(BLOCK);
         while self.next < max {
             entries.clear();
@@ -93,6 +95,7 @@ pub async fn wait_for_any(replica: &Replica, cursors: &[Cursor]) {
             }
             registrations.push(registration);
         }
+
         // If a queue was removed, register again instead of waiting.
         if registrations.iter().all(|registration| !registration.queue.is_removed()) {
             notify.notified().await;
@@ -136,6 +139,7 @@ pub fn each_record(
         entries.retain(|entry| entry.queue_offset < offsets.end);
         let Some(last) = entries.last() else { break };
         offsets.start = last.queue_offset + 1;
+
         store.read_entries(&entries, true, &mut bytes).map_err(io::Error::other)?;
         let mut rest = &bytes[..];
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {

@@ -85,6 +85,7 @@ impl SuspendedPulls {
         if waiters.is_empty() {
             queues.remove(&queue.uid);
         }
+
         queue.waiters.fetch_sub(taken.len(), Ordering::SeqCst);
         self.suspended.fetch_sub(taken.iter().filter(|waiter| waiter.counts).count(), Ordering::Relaxed);
         taken

@@ -36,6 +36,7 @@ fn limit_files(own: &str) -> Vec<PathBuf> {
             }
             _ => continue,
         };
+
         let groups = Path::new(path.trim_start_matches('/')).ancestors();
         files.extend(groups.map(|group| Path::new(root).join(group).join(name)));
     }

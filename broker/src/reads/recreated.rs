@@ -31,10 +31,12 @@ impl RecreationDetector {
         if self.pulled.get(&queue.uid).is_some_and(|pulled| pulled.groups.iter().any(|g| g == group)) {
             return false;
         }
+
         let is_stale_pull = was_deleted() && self.forget_old(queue, group);
         if self.tracked >= MAX_TRACKED {
             *self = RecreationDetector::default();
         }
+
         self.tracked += 1;
         let new = || Pulled { topic: queue.topic.clone(), id: queue.id, groups: Vec::new() };
         self.pulled.entry(queue.uid).or_insert_with(new).groups.push(group.to_owned());

@@ -101,13 +101,16 @@ impl Expressions {
         if let Some(known) = self.compiled.lock().get(text) {
             return Ok(known.clone());
         }
+
         let program = Program::compile(text).map_err(|reason| {
             self.rejected.fetch_add(1, Ordering::Relaxed);
             parse_error(reason)
         })?;
+
         if self.compilations.fetch_add(1, Ordering::Relaxed).is_multiple_of(MAX_UNUSED) {
             self.remove_unused();
         }
+
         let reservation = self.budget.reserve(EXPRESSION_BYTES + BYTES_PER_TEXT_BYTE * text.len())?;
         let expression =
             Arc::new(Expression { condition: Condition::Sql(program), _reservation: reservation });

@@ -20,6 +20,7 @@ impl TagFilter {
         if expression.is_empty() || expression == "*" {
             return Some(TagFilter::All);
         }
+
         let tags = expression.split("||").map(str::trim).filter(|t| !t.is_empty());
         let mut codes: Vec<i64> = tags.map(|t| tags_code(Some(t))).collect();
         codes.sort_unstable();

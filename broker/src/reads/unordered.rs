@@ -43,6 +43,7 @@ impl UnorderedReaders {
             })
             .take(MAX_READERS)
             .collect();
+
         let (mut readers, mut warnings) = (self.0.lock(), Vec::new());
         readers.retain(|key, _| found.contains_key(key));
         for (key, grace) in found {
@@ -62,6 +63,7 @@ fn grace_period(broker: &Broker, group: &str, topic: &str, now: Instant) -> Opti
     if !is_fifo || !broker.role.is_master() || broker.locks.holds_any(group, now) {
         return None;
     }
+
     if !broker.pop.is_popping(broker, topic, group) {
         // After a start or a failover, an orderly consumer has no locks until its next renewal.
         return (!broker.offsets.of(group, topic).is_empty()).then_some(locks::EXPIRY);

@@ -21,6 +21,7 @@ async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
         addresses.extend(broker.role.link().state().master_address.filter(|_| !broker.role.is_master()));
         addresses.extend(registered(broker, connections).await);
     }
+
     addresses.sort_unstable();
     addresses.dedup();
     addresses.retain(|address| *address != broker.advertised_address());

@@ -62,6 +62,7 @@ impl Repairs {
             || config.live.required_acks() > 1
             || store.queue(METADATA_TOPIC, 0).is_some();
         let repairs = Repairs { has_replicas, directory: directory.to_owned(), state: Mutex::default() };
+
         // Every release creates this file before its first message. If it is missing, the other tables may have been
         // lost with it, including their recorded lengths.
         let lacks_topics = !directory.join("topics.jsonl").exists() && !store.is_empty_log();
@@ -73,9 +74,11 @@ impl Repairs {
                 Some(Damage::Lines) if !has_replicas => continue,
                 _ => error!(path = %path.display(), "the file of a table is damaged, incomplete or missing"),
             }
+
             store.mark_unclean()?;
             persist::salvage(&path, &repairs.damaged_path(table))?;
         }
+
         repairs.refresh_damaged_tables();
         Ok(repairs)
     }
@@ -102,6 +105,7 @@ impl Repairs {
                 .iter()
                 .filter(|table| self.damaged_path(table).exists())
                 .try_for_each(|table| RealDisk.remove(&self.damaged_path(table)))?;
+
             info!(?tables, "damaged tables were copied from another replica");
             self.refresh_damaged_tables();
             self.on_repaired(Instant::now());
@@ -121,6 +125,7 @@ impl Repairs {
         let repaired = state.repaired.filter(|at| at.elapsed() < REPAIR_WARNING_DURATION).map(|_| {
             "LogRepaired: damaged data was restored from another replica within the last hour; check the volume".to_owned()
         });
+
         state.log_damaged.clone().into_iter().chain(tables).chain(repaired).collect()
     }
 
@@ -133,6 +138,7 @@ impl Repairs {
                 path.display()
             )
         });
+
         // With a fixed master, each member applies its own retention, so their logs may begin at different offsets.
         let lacks = replica.failover.is_some()
             && matches!(replica.role.current(), Role::Slave(_))
@@ -142,6 +148,7 @@ impl Repairs {
         let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {
             "LogIncomplete: this replica lacks old segments that its master has; it copies them when its disk has room".to_owned()
         });
+
         lost.into_iter().chain(incomplete).collect()
     }
 
@@ -155,6 +162,7 @@ impl Repairs {
         if self.state.lock().described == found {
             return;
         }
+
         let message = (!found.0.is_empty() || found.1.is_some()).then(|| {
             let unreadable = store.unreadable(MAX_LOGGED);
             let message = log_damage_warning(&unreadable, found.0.is_empty(), found.1.is_some());
@@ -165,6 +173,7 @@ impl Repairs {
                 .for_each(|run| error!("LogDamaged: also unreadable: {}", describe(run)));
             message
         });
+
         let mut state = self.state.lock();
         (state.described, state.log_damaged) = (found, message);
     }
@@ -189,6 +198,7 @@ fn log_damage_warning(unreadable: &[Unreadable], is_repaired: bool, has_hole: bo
     named.extend((unreadable.len() > MAX_LISTED).then(|| "and others listed in the broker's log".to_owned()));
     named.extend(has_hole.then(|| "possibly the first or last ones of any queue".to_owned()));
     let affected = if named.is_empty() { "none that is in a queue".to_owned() } else { named.join(", ") };
+
     let problem = if is_repaired {
         "a range of the log was repaired after this broker's start, restart the broker to index it"
     } else {

@@ -108,6 +108,7 @@ pub fn begin<T: Progress>(
     if exists() {
         return Ok(());
     }
+
     // A second initial checkpoint could follow deliveries and mark them as not delivered.
     let _guard = replica.first_checkpoint.lock();
     if exists() { Ok(()) } else { write(replica, generation, &first()?) }
@@ -135,6 +136,7 @@ pub fn referenced_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
             referenced.push(at);
         }
     })?;
+
     referenced.sort_unstable();
     Ok(referenced)
 }
@@ -142,6 +144,7 @@ pub fn referenced_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
 /// Returns the offset after the last referenced entry of a queue, searching from `next`.
 pub fn after_last_referenced(queue: &Queue, mut next: u64, referenced: &[u64]) -> io::Result<u64> {
     let Some(last) = referenced.last() else { return Ok(next) };
+
     let mut at = next;
     let mut entries = Vec::with_capacity(BLOCK);
     loop {
@@ -167,6 +170,7 @@ pub fn partition_point(queue: &Queue, is_before: impl Fn(&Entry) -> bool) -> io:
     let mut low = queue.bounds().0;
     let mut high = queue.next();
     let mut one = Vec::with_capacity(1);
+
     while low < high {
         let middle = low.midpoint(high);
         queue.entries(middle, 1, true, &mut one)?;

@@ -106,6 +106,7 @@ async fn deliver_loop(catalog: &Catalog, delays: &Delays, generation: RoleGenera
         warn!("cannot recover delayed messages, retrying: {e}");
         sleep(RETRY_DELAY).await;
     }
+
     loop {
         let next =
             blocking(|| delays.scheduler.lock().as_mut().and_then(|m| m.deliver_due(catalog, now_ms())));

@@ -85,6 +85,7 @@ impl DelayScheduler {
             checkpoint::begin(replica, generation, || first_progress(replica))?;
         }
         let checkpointed = checkpoint::last::<Delayed>(store)?.unwrap_or_default();
+
         // Levels that were removed from the configuration may still have messages.
         let count = old.last().map_or(0, |queue| queue.id + 1).max(levels.last());
         let level = |queue: Arc<Queue>| {
@@ -96,6 +97,7 @@ impl DelayScheduler {
         };
         let queues = (0..count).filter_map(|id| store.queue_or_create(SCHEDULE_TOPIC, id));
         let mut level_queues: Vec<Level> = queues.map(level).collect::<io::Result<_>>()?;
+
         let mut first = None;
         for level in &mut level_queues {
             first = [first, level.first(store)?.map(|entry| entry.physical)].into_iter().flatten().min();
@@ -109,6 +111,7 @@ impl DelayScheduler {
                 level.due = None;
             }
         }
+
         Ok(DelayScheduler {
             generation,
             level_queues,
@@ -129,6 +132,7 @@ impl DelayScheduler {
         let clock_ms = catalog.store.now_ms();
         // Forward jumps count too: a bound from a clock that was behind would make every message due.
         let has_jumped = crate::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
+
         for level in &mut self.level_queues {
             if has_jumped {
                 (level.due, level.stored_by) = (None, (level.queue.next(), catalog.store.now_ms()));
@@ -138,6 +142,7 @@ impl DelayScheduler {
                 Err(e) => failure = Some(e),
             }
         }
+
         let progress = self.progress();
         let has_changed = progress != self.checkpointed;
         let log_has_grown =
@@ -148,9 +153,11 @@ impl DelayScheduler {
             self.checkpointed_at = now_ms;
             failure = self.write_checkpoint(catalog, progress).err().or(failure);
         }
+
         if catalog.store.role_generation() != self.generation {
             return None;
         }
+
         let retry_in = failure.is_some().then_some(RETRY_DELAY.as_millis() as u64);
         let write_checkpoint = (self.progress() != self.checkpointed).then_some(CHECKPOINT_INTERVAL_MS);
         let later =
@@ -158,6 +165,7 @@ impl DelayScheduler {
         // After a failure it is unknown which queues are idle. The retry checks all of them.
         let idle = self.level_queues.iter().filter(|level| failure.is_none() && level.due.is_none());
         let idle = idle.map(|level| Cursor::new(SCHEDULE_TOPIC, level.queue.id, level.next)).collect();
+
         self.log_state_change(failure);
         Some(NextRun { at: [at, later].into_iter().flatten().min(), idle })
     }
@@ -230,6 +238,7 @@ impl Level {
         }
         let Some(due) = self.due.filter(|due| *due <= now_ms) else { return Ok(self.due) };
         self.counters.lateness.record(now_ms, now_ms - due);
+
         let mut entries = Vec::new();
         self.queue.entries(self.next, MAX_BATCH as usize, true, &mut entries)?;
         // Store times grow along a queue unless a clock was wrong, so `append` checks each message again.
@@ -240,8 +249,10 @@ impl Level {
         };
         entries.truncate(entries.partition_point(is_due).max(1));
         let count = count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BATCH_BYTES);
+
         let mut records = Vec::new();
         store.read_entries(&entries[..count], true, &mut records).map_err(io::Error::other)?;
+
         let appended = self.append(catalog, batch, &records, now_ms);
         self.first(store)?;
         appended.map(|()| self.due)
@@ -267,8 +278,10 @@ impl Level {
             done.push((record.queue_offset as u64, restore::push(catalog, batch, &record, 0)));
             records = &records[record.total_size..];
         }
+
         // After a wrong clock, the first message is not always the most overdue.
         self.counters.lateness.record(now_ms, late_ms);
+
         let failure = if batch.is_empty() { None } else { append(catalog, batch, Instant::now()).failure };
         for (offset, number) in done {
             let counter = match number {
@@ -281,6 +294,7 @@ impl Level {
             counter.fetch_add(1, Ordering::Relaxed);
             self.next = offset + 1;
         }
+
         failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
     }
 }
@@ -303,6 +317,7 @@ pub fn oldest_gantry_record(replica: &Replica) -> io::Result<Option<u64>> {
         firsts.extend(first_entry(&queue, 0)?);
     }
     let Some(first) = firsts.iter().map(|entry| entry.physical).min() else { return Ok(None) };
+
     let bytes = replica.store.read_record(first).map_err(io::Error::other)?;
     let is_ours = matches!(message::decode(&bytes, bytes.len()), Decoded::Record(record) if pending::is_from_gantry(&record));
     Ok(is_ours.then_some(first))
@@ -314,11 +329,13 @@ fn java_progress(replica: &Replica) -> io::Result<Delayed> {
     let store = &replica.store;
     let levels = &replica.config.delay_levels;
     let end = store.last_store_time() - JAVA_MAX_LATENESS_MS;
+
     let mut next = std::collections::BTreeMap::new();
     for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
         let stored_at = end - levels.delay_ms(queue.id + 1);
         next.insert(queue.id, store.offset_at_or_after(&queue, stored_at).map_err(io::Error::other)?);
     }
+
     next.retain(|_, next| *next > 0);
     Ok(Delayed { next })
 }

@@ -32,6 +32,7 @@ impl DelayLevels {
                 word[..word.len() - 1].parse().ok().filter(|count| (0..=1_000_000).contains(count))?;
             Some(count * ms)
         };
+
         let delays: Vec<i64> = text.split_ascii_whitespace().map(delay).collect::<Option<_>>()?;
         (1..=MAX_LEVELS).contains(&delays.len()).then_some(DelayLevels(delays))
     }

@@ -18,11 +18,13 @@ pub fn push(catalog: &Catalog, batch: &mut Batch, record: &Record<'_>, transacti
     if catalog.store.is_dropped(name, record.physical_offset as u64) {
         return None;
     }
+
     let queues = topic.write_queue_nums.max(topic.read_queue_nums).max(1) as u32;
     let queue = catalog.store.queue_or_create(name, queue_id % queues)?;
     // Check again: a concurrent deletion could have come before the queue was created. A later deletion removes the
     // queue too.
     catalog.topics.get(name)?;
+
     let delivery = NewRecord {
         sys_flag: record.sys_flag & !SYS_TRANSACTION | transaction,
         store_host: catalog.address(),

@@ -39,12 +39,14 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     if !is_durable(replica, &delayed) || !is_durable(replica, &transactions) {
         return Ok(None);
     }
+
     let mut first = timer::first_needed(replica)?.unwrap_or(end).min(end);
     first = mqtt::journal::first_needed(store)?.map_or(first, |base| base.min(first));
     let mut include_queue = |queue: &Queue, next| {
         first = first_entry(queue, next)?.map_or(first, |entry| entry.physical.min(first));
         io::Result::Ok(())
     };
+
     if let Some(saved) = &delayed {
         for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
             include_queue(&queue, saved.next(&queue)?)?;
@@ -56,6 +58,7 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     if delayed.is_none() {
         first = delivery::oldest_gantry_record(replica)?.unwrap_or(first).min(first);
     }
+
     Ok(Some(first))
 }
 

@@ -57,6 +57,7 @@ pub fn retry_properties(record: &Record<'_>, group: &str) -> String {
     } else {
         properties::with(record.properties, names::RETRY_TOPIC, topic)
     };
+
     if get(names::ORIGIN_MESSAGE_ID).is_none_or(str::is_empty) {
         properties::push(&mut text, names::ORIGIN_MESSAGE_ID, &record.offset_msg_id());
     }
@@ -70,6 +71,7 @@ pub fn dead_letter_properties(retried: &str) -> String {
     for time in [names::TIMER_DELAY_SEC, names::TIMER_DELAY_MS, names::TIMER_DELIVER_MS] {
         text = properties::without(&text, time);
     }
+
     if let Some(topic) = properties::get(retried, names::RETRY_TOPIC) {
         text = properties::with(&text, names::DLQ_ORIGIN_TOPIC, topic);
     }

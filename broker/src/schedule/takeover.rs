@@ -17,6 +17,7 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<u64> {
     let mut progress = Delayed::default();
     let mut backlog = 0;
     let mut delivered = Delivered::new(store);
+
     for queue in replica.store.queues_of(SCHEDULE_TOPIC) {
         let level = queue.id + 1;
         let reported = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
@@ -28,8 +29,10 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<u64> {
         {
             next += 1;
         }
+
         backlog += queue.next() - next;
         progress.next.insert(queue.id, next);
     }
+
     checkpoint::write(replica, store.role_generation(), &progress).map(|()| backlog)
 }

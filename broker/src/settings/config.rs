@@ -173,6 +173,7 @@ impl Config {
                 read.reject(key, allowed);
             }
         }
+
         if config.live.elected && u32::try_from(config.id).is_err() {
             read.reject("brokerId", "the member's number in its group, from 0 on, with enableControllerMode");
         }
@@ -182,6 +183,7 @@ impl Config {
         if !config.live.is_slave() && config.id != 0 {
             read.reject("brokerId", "0 unless brokerRole=SLAVE");
         }
+
         if config.ha.listen_port == 0 {
             config.ha.listen_port = config.listen_port.wrapping_add(1);
         }
@@ -191,6 +193,7 @@ impl Config {
                 "a port that is neither listenPort nor two below it; its default is listenPort plus 1",
             );
         }
+
         if config.admin_port > 0 && config.admin_token_file.is_none() {
             read.reject("adminTokenFile", "the path of a file with a token, with adminPort");
         }
@@ -200,6 +203,7 @@ impl Config {
         if config.max_record_bytes() as u64 + 8 > config.segment_bytes {
             read.reject("mappedFileSizeCommitLog", "maxMessageSize plus 64 KiB and 8 bytes at least");
         }
+
         config.unknown = read.finish()?;
         // Most files name the directory that the commit log has anyway.
         let commit_log = Reader::new(pairs).optional(COMMIT_LOG_KEY).map(PathBuf::from);

@@ -148,10 +148,12 @@ impl Live {
         let mut version = self.version.lock();
         let before = self.current.load_full();
         check_keys(config, &before, updates)?;
+
         let mut pairs = config.to_properties();
         pairs.extend(before.to_properties().map(|(key, value)| (key.to_owned(), value)));
         pairs.extend(updates.iter().cloned());
         let after = Config::from_properties(&pairs)?.live;
+
         Ok(self.swap(&mut version, &before, after, now_ms, apply))
     }
 
@@ -172,6 +174,7 @@ impl Live {
             let (key, value) = role.unwrap_or_default();
             return Err(ChangeError::NeedsRestart { key: key.to_owned(), value });
         }
+
         Ok(self.swap(&mut version, &before, after, now_ms, apply))
     }
 
@@ -190,6 +193,7 @@ impl Live {
         if changes.is_empty() {
             return changes;
         }
+
         *version = version.next(0, now_ms);
         // Order matters: replication must require more replicas before the new setting is published, and fewer only
         // after. Otherwise a write could be acknowledged with too few replicas.
@@ -203,6 +207,7 @@ impl Live {
             self.publish(before, after.clone(), now_ms);
             apply(&after);
         }
+
         self.changed.send_replace(());
         changes
     }
@@ -216,6 +221,7 @@ impl Live {
         } else if !perm::is_readable(after.permission) {
             self.grace_until.store(0, Ordering::Relaxed);
         }
+
         self.permission.store(after.permission, Ordering::Relaxed);
         self.current.store(after);
     }
@@ -236,6 +242,7 @@ fn check_keys(config: &Config, now: &LiveSettings, updates: &[(String, String)])
         if config.to_properties().iter().any(|(known, _)| known == key) {
             return Err(needs_restart());
         }
+
         // Parse the key to get a suggestion for a misspelling.
         let alone = Config::from_properties(&[(key.clone(), value.clone())])?;
         let message =

@@ -109,12 +109,14 @@ fn read(base: &BaseConfig, store_id: Option<&str>, parsed: Parsed, text: &str) -
             "{key}={value}: cannot be changed while the broker runs; put it into the file of --config and restart"
         ));
     }
+
     for (_, value) in &mut pairs {
         if let Some(ip) = base.config.pod_ip.filter(|_| value.contains(POD_IP)) {
             // Bracket IPv6 addresses, because a port follows.
             *value = value.replace(POD_IP, &uri_host(ip));
         }
     }
+
     let all: Vec<_> = base.given.iter().cloned().chain(pairs).collect();
     let config = Config::from_properties(&all).map_err(|e| describe_errors(&e))?;
     match (store_id, &config.live.expected_store_id) {

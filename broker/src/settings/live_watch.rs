@@ -52,10 +52,12 @@ impl LiveWatch {
                 return;
             }
         };
+
         self.unreadable = None;
         let member = member.clone();
         let from = self.file.display().to_string();
         self.seen = text.clone().or(self.seen.take());
+
         let work = move || {
             if let Some(text) = text {
                 // The member logs a rejection itself.
@@ -73,6 +75,7 @@ impl LiveWatch {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             file => file?,
         };
+
         let mut text = String::new();
         file.take(MAX_FILE + 1).read_to_string(&mut text).await?;
         if text.len() as u64 > MAX_FILE {

@@ -72,6 +72,7 @@ impl<'s> Delivered<'s> {
         let Some((queue, wanted)) = self.store.queue(topic, id).zip(Fingerprint::of(record)) else {
             return Ok(false);
         };
+
         let (read_from, found) =
             self.tails.entry((topic.to_owned(), id)).or_insert_with(|| (queue.next(), HashSet::new()));
         let from = self.store.offset_at_or_after(&queue, since_ms).map_err(io::Error::other)?.min(*read_from);
@@ -80,6 +81,7 @@ impl<'s> Delivered<'s> {
             Ok(())
         })?;
         *read_from = from;
+
         Ok(found.contains(&wanted))
     }
 }

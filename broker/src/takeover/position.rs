@@ -64,6 +64,7 @@ impl Position {
                  this broker follow it as a slave again"
             ));
         }
+
         let remote = DelayLevels::parse(self.settings.get(LEVELS)?)?;
         let local = &config.delay_levels;
         (remote != *local)

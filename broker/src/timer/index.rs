@@ -43,6 +43,7 @@ impl Index {
                 self.add_run(&queue.store, frontier, run, &offsets)?;
                 continue;
             }
+
             match Run::write(queue, &offsets) {
                 Ok(run) => self.add_run(&queue.store, frontier, run, &offsets)?,
                 Err(e) => {
@@ -53,6 +54,7 @@ impl Index {
             }
             return Ok(false);
         }
+
         self.load_queue(queue, frontier, end).map(|()| true)
     }
 
@@ -71,6 +73,7 @@ impl Index {
             let (run, block) = first.remove();
             self.load_block(store, frontier, run, block)?;
         }
+
         Ok(self.loaded.iter().take_while(|timer| timer.due_ms() <= now_ms).take(max).copied().collect())
     }
 
@@ -115,6 +118,7 @@ impl Index {
         if self.end > offsets.start {
             self.loaded.retain(|timer| timer.queue_offset < offsets.start);
         }
+
         (self.end, self.seen) = (offsets.end, run.last_physical + 1);
         let block = run.seek(store, |timer| frontier.has_passed(timer, run.last_physical))?;
         if block < run.blocks() { self.load_block(store, frontier, run, block) } else { Ok(()) }

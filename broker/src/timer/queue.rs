@@ -106,9 +106,11 @@ impl TimerQueue {
             size: t.size,
             tags_code: t.code,
         };
+
         bytes.clear();
         let entries: Vec<Entry> = timers.iter().map(entry).collect();
         self.store.read_entries(&entries, true, bytes).map_err(io::Error::other)?;
+
         let mut rest = &bytes[..];
         let next = |timer: &Timer| {
             let Decoded::Record(record) = message::decode(rest, rest.len()) else {

@@ -34,6 +34,7 @@ pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Res
     if get(names::TIMER_DEL_UNIQKEY).is_some() {
         return Err("timer message illegal, TIMER_DEL_UNIQKEY cannot be sent: use recallMessage".to_owned());
     }
+
     let number: i64 =
         text.parse().map_err(|_| format!("timer message illegal, {name} {text} is not a number"))?;
     let due_ms = number.saturating_mul(unit_ms).saturating_add(from_ms);
@@ -76,11 +77,13 @@ fn with_target<'p>(
         (names::TIMER_OUT_MS, &due_ms),
         (names::TIMER_MARK, ORIGINAL),
     ];
+
     let mut text = String::with_capacity(256);
     for (name, value) in given.filter(|(name, _)| internal.iter().all(|(own, _)| own != name)) {
         properties::push(&mut text, name, value);
     }
     internal.iter().for_each(|(name, value)| properties::push(&mut text, name, value));
+
     let len = text.len();
     let max = MAX_PROPERTIES - RESERVED_PROPERTY_BYTES;
     if len > max { Err(format!("message properties length {len} is more than {max}")) } else { Ok(text) }

@@ -22,6 +22,7 @@ pub fn begin(replica: &Replica, generation: RoleGeneration) -> io::Result<()> {
             // A slave that joined late has Gantry timers without the checkpoint that preceded them.
             return replay(&queue, frontier, 0);
         }
+
         // A Java master delivered what was due without recording it in the log.
         let code = (replica.store.last_store_time() - JAVA_MAX_LATENESS_MS) * 2;
         frontier.pass(&Timer { code, ..Timer::default() }, replica.store.written());
@@ -67,6 +68,7 @@ pub fn first_needed(replica: &Replica) -> io::Result<Option<u64>> {
         // Java copies its timers forward itself, and never records that one can be deleted.
         return Ok(None);
     }
+
     // A power loss or a truncation may drop a copy or a delivery, and then its source is needed again.
     let safe = store.flushed_offset().min(store.confirmed());
     let from = checkpoint::last_up_to::<Frontier>(store, safe)?.from;

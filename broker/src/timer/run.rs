@@ -49,6 +49,7 @@ impl Run {
         let mut timers = queue.read(offsets.clone())?;
         timers.sort_unstable();
         run.len = timers.len();
+
         let disk = queue.store.disk();
         disk.create_dir_all(&queue.store.timers_dir())?;
         let file = disk.open(&run.path, Create::Fresh)?;
@@ -110,6 +111,7 @@ impl Run {
             rest.put_u64(timer.queue_offset);
             rest.put_u32(timer.size);
         }
+
         let checksum = self.checksum(number, &block);
         block[..4].copy_from_slice(&checksum);
         block
@@ -144,9 +146,11 @@ pub fn maintain(queue: &TimerQueue, span: u64) -> io::Result<bool> {
     let disk = queue.store.disk();
     let dir = queue.store.timers_dir();
     let offsets = queue.offsets();
+
     let mut others: BTreeSet<String> = store::disk::list_if_exists(disk, &dir)?.into_iter().collect();
     let wanted = (offsets.start / span..offsets.end / span).map(|number| number * span..(number + 1) * span);
     let missing: Vec<_> = wanted.filter(|offsets| !others.remove(&name(offsets))).collect();
+
     others.iter().try_for_each(|name| disk.remove(&dir.join(name)))?;
     missing.last().map_or(Ok(false), |offsets| Run::write(queue, offsets).map(|_| true))
 }

@@ -64,9 +64,11 @@ impl Scheduler {
         if !queue.offsets().is_empty() {
             recover::begin(replica, generation)?;
         }
+
         let checkpointed = checkpoint::last::<Frontier>(&replica.store)?.unwrap_or_default();
         let frontier = recover::replay(&queue, checkpointed.progress.clone(), checkpointed.at)?;
         let from = queue.offset_from(frontier.from)?;
+
         Ok(Scheduler {
             generation,
             queue,
@@ -91,9 +93,11 @@ impl Scheduler {
         if !self.index.catch_up(&self.queue, &self.frontier)? {
             return Ok(immediately);
         }
+
         self.deliver(catalog, now_ms)?;
         self.stats.count(&self.queue, &self.frontier, self.index.end)?;
         self.stats.sample(&self.queue, catalog.config.timers.max_pending_percent, now_ms);
+
         // `abs_diff` also handles a clock that went back.
         let interval_elapsed = |last_ms: i64| now_ms.abs_diff(last_ms) >= CHECKPOINT_INTERVAL_MS;
         if interval_elapsed(self.swept_at_ms) && self.sweep(catalog, now_ms)? {
@@ -105,11 +109,13 @@ impl Scheduler {
             self.checkpointed_at_ms = now_ms;
             self.write_checkpoint(catalog)?;
         }
+
         let next_due_ms = self.index.next_due_ms();
         self.stats.status.done_before_ms = Some(next_due_ms.unwrap_or(now_ms).min(now_ms));
         if interval_elapsed(self.swept_at_ms) || self.stats.status.counted < self.index.end {
             return Ok(immediately);
         }
+
         let maintenance_at = (self.index.end > 0).then_some(now_ms + CHECKPOINT_INTERVAL_MS as i64);
         let at = next_due_ms.into_iter().chain(maintenance_at).min();
         Ok(NextRun { at, idle: vec![Cursor::new(TIMER_TOPIC, 0, self.index.end)] })
@@ -132,6 +138,7 @@ impl Scheduler {
                 format!("recall failed, timestamp invalid: {reason}"),
             ))
         };
+
         if handle.due_ms <= now_ms
             || self.frontier.has_reached(handle.due_ms)
                 && !self.is_pending(handle).map_err(ResponseError::failed)?
@@ -144,6 +151,7 @@ impl Scheduler {
         {
             return invalid("it exceeds the maximum delay");
         }
+
         let properties = record::recall(handle).map_err(ResponseError::illegal_message)?;
         recover::begin(replica, self.generation).map_err(ResponseError::failed)?;
         let recall = NewRecord {
@@ -151,6 +159,7 @@ impl Scheduler {
             properties: &properties,
             ..replica.internal_record(TIMER_TOPIC, 0, b"0")
         };
+
         let mut batch = Batch::default();
         batch.set_role_generation(self.generation);
         self.queue.push(&mut batch, &recall);
@@ -173,6 +182,7 @@ impl Scheduler {
         while !self.index.catch_up(&self.queue, &self.frontier)? {}
         // The clock may have gone back between two batches of this millisecond.
         self.recalls = None;
+
         let first = |code| Timer { code, ..Timer::default() };
         let code = handle.due_ms * 2;
         let wanted = format!("{}+{}", handle.topic, handle.id);
@@ -191,6 +201,7 @@ impl Scheduler {
             self.recalls = None;
             return Ok(());
         };
+
         self.counters.lateness.record(now_ms, now_ms - first.due_ms());
         let messages: Vec<Timer> = due.iter().filter(|timer| !timer.is_recall()).copied().collect();
         let mut bytes = Vec::new();
@@ -203,10 +214,12 @@ impl Scheduler {
                 restore::push(catalog, &mut self.batch, &Record { properties: &properties, ..source }, 0);
             }
         }
+
         let delivered = self.append(catalog)?;
         self.counters.delivered.fetch_add(delivered, Relaxed);
         self.counters.dropped.fetch_add(messages.len() as u64 - delivered - recalled, Relaxed);
         self.counters.recalled.fetch_add(recalled, Relaxed);
+
         self.frontier.pass(last, self.index.seen);
         self.remove(due);
         Ok(())
@@ -219,6 +232,7 @@ impl Scheduler {
             let ids = recalls.into_iter().map(|recall| self.queue.with_record(recall, record::identity));
             self.recalls = Some((timer.due_ms(), ids.collect::<io::Result<_>>()?));
         }
+
         Ok(self
             .recalls
             .as_ref()
@@ -233,11 +247,13 @@ impl Scheduler {
         let timers = self.queue.read(self.swept..end)?;
         let pending: Vec<Timer> =
             timers.iter().filter(|timer| self.frontier.is_pending(timer)).copied().collect();
+
         let must_move = |timer: &Timer| timer.physical < expiring && timer.due_ms() > now_ms;
         let moving = one_batch(&pending[..pending.iter().take_while(|timer| must_move(timer)).count()]);
         if !moving.is_empty() {
             self.copy_forward(replica, moving)?;
         }
+
         let staying = pending.get(moving.len());
         self.swept = staying.map_or(end, |timer| timer.queue_offset);
         if let Some(last) = timers.iter().rfind(|timer| timer.queue_offset < self.swept) {
@@ -254,6 +270,7 @@ impl Scheduler {
         if self.frontier.steps != self.checkpointed.steps {
             self.write_checkpoint(replica)?;
         }
+
         let mut bytes = Vec::new();
         let mut dropped = 0;
         for (timer, source) in timers.iter().zip(self.queue.records(timers, &mut bytes)?) {
@@ -264,6 +281,7 @@ impl Scheduler {
             let properties = record::copied(&source, self.index.seen);
             self.queue.push(&mut self.batch, &record::copy(&source, &properties, replica.address()));
         }
+
         let carried = self.append(replica)?;
         self.counters.carried.fetch_add(carried, Relaxed);
         self.counters.dropped.fetch_add(dropped, Relaxed);

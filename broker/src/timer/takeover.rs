@@ -52,6 +52,7 @@ pub fn import(
             }
         }
     }
+
     frontier.from = last_obsolete.map_or(0, |physical| physical + 1);
     for timer in pending.iter().rev().take_while(|timer| timer.physical < frontier.from) {
         append_internal(replica, store.role_generation(), |batch| {
@@ -60,6 +61,7 @@ pub fn import(
             })
         })?;
     }
+
     checkpoint::write(replica, store.role_generation(), &frontier).map(|()| pending.len())
 }
 

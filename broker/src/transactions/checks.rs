@@ -53,10 +53,12 @@ async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
         warn!("cannot load open transactions, retrying: {e}");
         sleep(POLL_INTERVAL).await;
     }
+
     let interval = context.config.transactions.check_interval;
     let next_round =
         || context.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
     next_round();
+
     let mut last_round = Instant::now();
     let mut turn = 0;
     let mut is_failing = false;
@@ -74,6 +76,7 @@ async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
             }
             Err(_) => {}
         }
+
         sleep(POLL_INTERVAL.min(interval)).await;
         // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
         if last_round.elapsed() >= interval
@@ -116,10 +119,12 @@ impl Round {
     pub fn begin(context: &TransactionContext<'_>, now_ms: i64, turn: usize) -> Round {
         let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
         let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
+
         // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
         let _ = context.transactions.with_open(context, |_| ());
         let planned =
             context.transactions.with_loaded(|open| open.plan_round(now_ms, limits)).unwrap_or_default();
+
         let to_check = planned.to_check.into();
         let to_discard = planned.to_discard;
         let (reached, missed) = Default::default();
@@ -134,6 +139,7 @@ impl Round {
         let mut postponed = Vec::new();
         // Once a group is busy or offline, its other half messages need not be read.
         let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
+
         while sent < batch_size
             && let Some(physical) = self.to_check.pop_front()
         {
@@ -143,6 +149,7 @@ impl Round {
             let Some(outcome) = known.or_else(|| send_check(context, &group, physical, self.turn)) else {
                 continue;
             };
+
             match outcome {
                 SendOutcome::Sent => {
                     (sent, self.turn) = (sent + 1, self.turn.wrapping_add(1));
@@ -161,6 +168,7 @@ impl Round {
             }
             skipped.insert(group, outcome);
         }
+
         postponed.into_iter().rev().for_each(|physical| self.to_check.push_front(physical));
         self.stalled_batches = if sent == 0 { self.stalled_batches + 1 } else { 0 };
         !self.to_check.is_empty() && self.stalled_batches < MAX_STALLED_BATCHES
@@ -173,6 +181,7 @@ impl Round {
         // Otherwise a half message could be discarded without ever being checked.
         self.reached.retain(|group| !self.missed.contains(group));
         context.transactions.on_checked(self.reached, self.now_ms, self.limits);
+
         let mut failure = None;
         for physical in self.to_discard {
             failure = context.transactions.resolve(context, physical, Resolution::Discard).err().or(failure);
@@ -199,6 +208,7 @@ pub(super) fn send_check(
         let _ = context.transactions.resolve(context, physical, Resolution::RollBack);
         return None;
     }
+
     let number = context.transactions.with_loaded(|open| open.begin_check(physical))??;
     let properties = half::for_clients(record.properties, number);
     // The producer gets the message as if it were in its target topic.
@@ -208,6 +218,7 @@ pub(super) fn send_check(
         &record,
         &mut half,
     );
+
     let id = properties::get(record.properties, names::UNIQ_KEY);
     let request = CheckTransactionState {
         topic: record.topic.into(),
@@ -218,11 +229,13 @@ pub(super) fn send_check(
         offset_msg_id: record.offset_msg_id().into(),
         broker_name: context.config.name.as_str().into(),
     };
+
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
     let is_allowed = |connection| context.callers.may_check_transaction(context.access, connection, topic);
     let outcome = context
         .clients
         .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half));
+
     if !matches!(outcome, SendOutcome::Sent) {
         context.transactions.with_loaded(|open| open.cancel_check(physical));
     }

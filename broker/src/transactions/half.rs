@@ -21,6 +21,7 @@ pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     if given.contains(CHECK_TIMES) {
         text = without_check_count(&text);
     }
+
     if let Some(id) = properties::get(given, names::UNIQ_KEY) {
         properties::push(&mut text, names::TRANSACTION_ID, id);
     }

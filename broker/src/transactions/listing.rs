@@ -33,15 +33,18 @@ pub fn list(
     let check = |half: &Half| next_check(half.due, next_round, interval_ms);
     let is_wanted = |half: &Half| r.producer_group.as_deref().is_none_or(|group| *half.group == *group);
     let limit = usize::try_from(r.max_num).unwrap_or(0).min(MAX_LISTED);
+
     let (mut groups, listed) = context.transactions.with_open(context, |open| {
         let listed = open.halves_from(from).filter(|(_, half)| is_wanted(half)).take(limit);
         let listed: Vec<_> = listed.map(|(at, half)| (at, half.clone(), open.check_count(half))).collect();
         (count(open, check), listed)
     })?;
+
     for (group, counted) in &mut groups {
         let connected = context.clients.producer_connection(group);
         counted.producers = connected.map_or(0, |connected| connected.connection_set.len() as i64);
     }
+
     let describe = |(physical, half, check_count): (u64, Half, usize)| OpenTransaction {
         asked: check_count as i64,
         next_check: check(&half),
@@ -62,6 +65,7 @@ pub fn unregistered_senders(context: &TransactionContext<'_>) -> UnregisteredSen
         let connected = context.clients.producer_connection(topic).unwrap_or_default();
         connected.connection_set.into_iter().map(|producer| producer.client_id).collect()
     };
+
     let mut producers = HashMap::new();
     let mut listed = UnregisteredSenders::default();
     let unregistered = senders.iter().map(|sender| &**sender).filter(|(topic, client_id)| {
@@ -84,6 +88,7 @@ fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTran
         };
         groups.entry(&half.group).or_insert_with(oldest).open += 1;
     }
+
     groups.into_iter().map(|(group, counted)| (group.to_owned(), counted)).collect()
 }
 

@@ -256,6 +256,7 @@ impl Open {
             let old = times.len().saturating_sub(limits.max_checks);
             times.drain(..old);
         }
+
         let halves = self.halves.values().chain(self.resolving.values().map(|(half, _)| half));
         let groups: std::collections::HashSet<_> = halves.map(|half| half.group.clone()).collect();
         self.rounds.retain(|group, _| groups.contains(group));

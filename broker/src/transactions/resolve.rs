@@ -137,6 +137,7 @@ impl Transactions {
         if is_loaded || !catalog.is_master_in(generation) {
             return Ok(());
         }
+
         let loaded = Halves::recover(catalog, generation)?;
         let mut halves = self.halves.lock();
         // Checked under the lock, so that nothing is installed after `end_generation`.
@@ -170,6 +171,7 @@ impl Transactions {
             // Unknown state: the next round checks again.
             _ => return Ok(None),
         };
+
         let physical = self.with_open(catalog, |open| find(open, r))??;
         // If a failover lost the end of the log, another half message may be at this offset.
         let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
@@ -177,6 +179,7 @@ impl Transactions {
         if !matches!(message::decode(&bytes, bytes.len()), Decoded::Record(half) if half.matches_ids(&ids)) {
             return Err(ResponseError::failed(format!("The transaction at {physical} is another one")));
         }
+
         self.resolve(catalog, physical, resolution).map_err(ResponseError::failed)
     }
 
@@ -193,10 +196,12 @@ impl Transactions {
             Some((h.generation, h.open.check_count(&half), half))
         });
         let Some((generation, checks, half)) = taken else { return Ok(None) };
+
         let written = write(catalog, generation, physical, half.offset, checks, resolution);
         if written.is_ok() {
             self.counter(resolution).fetch_add(1, Ordering::Relaxed);
         }
+
         let mut halves = self.halves.lock();
         let Some(halves) = halves.as_mut().filter(|halves| halves.generation == generation) else {
             return written.map(|w| w.ack_condition);
@@ -245,6 +250,7 @@ impl Transactions {
     ) -> Result<T, ResponseError> {
         // A new master serves requests before its check task has started.
         self.begin_generation(catalog, catalog.store.role_generation()).map_err(ResponseError::failed)?;
+
         let mut halves = self.halves.lock();
         let halves = halves.as_mut().ok_or_else(ResponseError::no_longer_master)?;
         halves.catch_up(catalog).map_err(ResponseError::failed)?;
@@ -274,6 +280,7 @@ fn find(open: &Open, r: &EndTransaction<'_>) -> Result<u64, ResponseError> {
             ResponseError::new(ResponseCode::TRANSACTION_FAILED, remark)
         });
     }
+
     let physical = r.commit_log_offset as u64;
     let half = open.get(physical).ok_or_else(|| not_open(physical))?;
     if *half.group != *r.producer_group {
@@ -305,6 +312,7 @@ impl Halves {
         if store.queue(HALF_TOPIC, 0).is_some_and(|queue| queue.next() > 0) {
             begin(catalog, generation)?;
         }
+
         let checkpointed = checkpoint::last::<TransactionProgress>(store)?.unwrap_or_default();
         let mut halves = Halves {
             generation,
@@ -319,10 +327,12 @@ impl Halves {
             // Forces a time correction, because the previous master's clock may have been wrong.
             clock_ms: i64::MAX,
         };
+
         halves.catch_up(catalog)?;
         let Some((first, _)) = halves.open.first() else { return Ok(halves) };
         let listed = listed_since(store, first)?;
         halves.open.retain(|half| !listed.contains(&half.offset));
+
         // Find transactions that were committed but whose op record was not written.
         let unlisted = halves.checkpointed.settling_from.unwrap_or(checkpointed.at);
         for physical in checkpoint::referenced_since(store, first.max(unlisted))? {
@@ -339,6 +349,7 @@ impl Halves {
         if has_jumped(std::mem::replace(&mut self.clock_ms, now_ms), now_ms) {
             self.open.correct_times(now_ms);
         }
+
         let default_ms = replica.config.transactions.timeout.as_millis() as i64;
         let mut last: Option<Arc<str>> = None;
         each_record(&replica.store, &queue, self.next..end, |record| {
@@ -346,6 +357,7 @@ impl Halves {
             // Usually the same group as the previous record, so reuse the allocation.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
             last = Some(group.clone());
+
             let offset = record.queue_offset as u64;
             let stored_at = record.store_timestamp;
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
@@ -354,6 +366,7 @@ impl Halves {
             let mut half =
                 Half { offset, stored_at, due, group, holder, attempts: 0, last_check: 0, corrected_ms: 0 };
             half.correct_times(now_ms);
+
             self.open.insert(record.physical_offset as u64, half);
             if let Some((message_id, client_id)) = half::proxied_ids(record.properties) {
                 self.open.proxied.insert(record.physical_offset as u64, name, message_id, client_id);
@@ -365,6 +378,7 @@ impl Halves {
 
     fn poll(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<Option<Cursor>> {
         self.catch_up(catalog)?;
+
         let log_has_grown =
             catalog.store.written().saturating_sub(self.checkpointed_end) >= CHECKPOINT_INTERVAL_BYTES;
         let has_changed = self.progress() != self.checkpointed;
@@ -373,6 +387,7 @@ impl Halves {
         if has_changed && interval_elapsed || !self.open.is_empty() && log_has_grown {
             self.write_checkpoint(catalog, now_ms)?;
         }
+
         let is_idle =
             self.open.is_empty() && self.unlisted.is_empty() && self.progress() == self.checkpointed;
         Ok(is_idle.then(|| Cursor::new(HALF_TOPIC, 0, self.next)))
@@ -394,11 +409,13 @@ impl Halves {
             })?;
             self.unlisted.clear();
         }
+
         let progress = self.progress();
         if progress != self.checkpointed || !self.open.is_empty() {
             checkpoint::write(catalog, self.generation, &progress)?;
             self.checkpointed_end = catalog.store.written();
         }
+
         // Java slaves resume from this offset, and tools derive the half message backlog from it.
         catalog.offsets.set(HALF_READER, HALF_TOPIC, 0, progress.from as i64);
         (self.checkpointed, self.checkpointed_at) = (progress, now_ms);
@@ -440,12 +457,14 @@ fn write(
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
     };
+
     let properties = match resolution {
         Resolution::Commit => half::for_clients(record.properties, checks),
         // The sender stays in a discarded message, because its checks can be resumed.
         _ => half::with_checks(record.properties, checks),
     };
     let record = Record { properties: &properties, ..record };
+
     match resolution {
         // Nothing is delivered if the topic was deleted.
         Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
@@ -457,6 +476,7 @@ fn write(
         Resolution::Discard => push_discarded(catalog, &mut batch, &record)?,
     }
     push_op_record(catalog, &mut batch, &[offset])?;
+
     let Appended { ack_condition, failure, .. } = append(catalog, &mut batch, Instant::now());
     let is_stored = |number: usize| batch.stored(number).is_some() || batch.queue(number).is_removed();
     if !is_stored(0) {
@@ -484,6 +504,7 @@ fn push_discarded(catalog: &Catalog, batch: &mut Batch, record: &Record<'_>) -> 
         let topic = read_write_topic(CHECK_MAX_TIME_TOPIC, 1);
         catalog.put_topic_if_absent(topic).map_err(|error| io::Error::other(error.remark))?;
     }
+
     let queue = catalog.system_queue(CHECK_MAX_TIME_TOPIC, 0);
     let copy = NewRecord {
         store_host: catalog.address(),

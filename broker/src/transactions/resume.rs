@@ -32,10 +32,12 @@ pub fn resume(
         ResponseError::invalid(format!("msgId {id} is no offset id, which has 32 or 56 hexadecimal digits"))
     };
     let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
+
     let missing = || by_offset::missing(physical as i64);
     let bytes = by_offset::message(context, physical as i64)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     throttle::charge_copy(bytes.len())?;
+
     let (physical, ack_condition) = match record.topic {
         HALF_TOPIC => (physical, None),
         CHECK_MAX_TIME_TOPIC => reopen(context, &record)?,
@@ -43,6 +45,7 @@ pub fn resume(
             return Err(ResponseError::failed(format!("message {id} of topic {topic} is no half message")));
         }
     };
+
     if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
         return Err(not_open(physical));
     }
@@ -62,10 +65,12 @@ fn reopen(
         let remark = format!("the message is for topic {topic}, which does not exist: create it first");
         return Err(ResponseError::no_topic(remark));
     }
+
     let mut batch = Batch::default();
     let generation = context.store.role_generation();
     batch.set_role_generation(generation);
     context.transactions.admit_half(context, topic, None, generation)?;
+
     let queue = context.system_queue(HALF_TOPIC, 0);
     let properties = half::without_check_count(discarded.properties);
     let record = NewRecord {
@@ -74,6 +79,7 @@ fn reopen(
         ..copy_to(discarded, HALF_TOPIC, 0)
     };
     append::push(&mut batch, queue, &record);
+
     let Appended { ack_condition, failure, .. } = append(context, &mut batch, Instant::now());
     match (batch.stored(0), failure) {
         (Some(stored), _) => Ok((stored.physical, ack_condition)),

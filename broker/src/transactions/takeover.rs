@@ -24,6 +24,7 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
     let Some(queue) = store.queue(HALF_TOPIC, 0) else { return Ok(0) };
     let from = position.offset(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).clamp(queue.bounds().0, queue.next());
     let first = with_record(store, &queue, from, |half| Ok(half.physical_offset as u64))?.unwrap_or(u64::MAX);
+
     // An op record resolves only the copy that it lists, because those from an interrupted takeover look like Java's.
     // So a transaction whose rollback referred to an older copy is checked again.
     let listed = listed_since(store, first)?;
@@ -31,10 +32,12 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
     let mut newest = HashMap::new();
     let mut obsolete = Vec::new();
     let mut open = HashSet::new();
+
     each_record(store, &queue, from..queue.next(), |half| {
         let offset = half.queue_offset as u64;
         let older = Fingerprint::with_target(half).and_then(|transaction| newest.insert(transaction, offset));
         obsolete.extend(older.filter(|older| open.remove(older)));
+
         if listed.contains(&offset) {
             return Ok(());
         }
@@ -45,6 +48,7 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
         }
         Ok(())
     })?;
+
     obsolete.chunks(PER_RECORD).try_for_each(|offsets| {
         append_internal(replica, store.role_generation(), |batch| push_op_record(replica, batch, offsets))
     })?;

@@ -69,6 +69,7 @@ pub fn append(replica: &Replica, batch: &mut Batch, received_at: Instant) -> App
 /// Like [`append`], but also while `maxLag` stops messages. A new master has to log table changes before its first message.
 pub fn append_without_lease(replica: &Replica, batch: &mut Batch, received_at: Instant) -> Appended {
     let appended = replica.store.append(batch, replica.store.now_ms());
+
     let confirmer = replica.role.master().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {
@@ -81,6 +82,7 @@ pub fn append_without_lease(replica: &Replica, batch: &mut Batch, received_at: I
             numbers.count()
         }
     };
+
     replica.rates.put.fetch_add(stored as u64, Ordering::Relaxed);
     // One condition on the end offset covers the whole batch, or the part that was stored before a failure.
     let end = *appended.as_ref().unwrap_or(&replica.store.written());

@@ -48,6 +48,7 @@ impl<T> PendingAcks<T> {
         });
         let (at, code) = due?;
         let (_, item) = self.queue.remove(at)?;
+
         if !self.in_order {
             let pairs = std::iter::zip(&self.queue, self.queue.iter().skip(1));
             self.in_order = pairs.into_iter().all(|((earlier, _), (later, _))| later.follows(earlier));

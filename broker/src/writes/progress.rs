@@ -34,6 +34,7 @@ pub fn watermarks<'a>(
     let replicated = *replicated.borrow_and_update();
     // If the setting is the same before and after the read, the offset holds for at least that many members.
     let required = [before, members()];
+
     move |condition| {
         let replicated = match condition.replication {
             // The condition was created under other settings, so compute the offset for its replica count.
@@ -42,6 +43,7 @@ pub fn watermarks<'a>(
             }
             _ => replicated,
         };
+
         // Check this last: if the condition's generation is still current, the offsets above refer to its log.
         let ended = if condition.generation == replica.store.role_generation() {
             None

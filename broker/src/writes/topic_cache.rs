@@ -41,6 +41,7 @@ impl WritableQueues {
             // Do not cache the queue yet: the next send may go to another topic again.
             return Some(queue);
         }
+
         let copied = recent.queues.get(id);
         copied.or_else(|| self.look_up(generation, topic, id).inspect(|queue| recent.queues.insert(queue)))
     }
@@ -53,6 +54,7 @@ impl WritableQueues {
         if table.generation == generation {
             table.topics.entry((*queue.topic).into()).or_default().insert(queue);
         }
+
         // Free the old table outside the lock: a large one takes milliseconds.
         drop(table);
         drop(outdated);

@@ -93,6 +93,7 @@ impl Schema {
             attributes.remove(key);
             return Ok(());
         }
+
         let key = signed.strip_prefix('+').unwrap_or(signed);
         let reason = match self.values(key) {
             None => format!("unsupported key: {key}"),

@@ -37,8 +37,10 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Hand
         let remark = format!("msgId {} is not an offset id; use the message's offsetMsgId", r.msg_id);
         return Err(ResponseError::invalid(remark));
     };
+
     let record = by_offset::message(broker, offset)?;
     throttle::charge_copy(record.len())?;
+
     let topic = r.topic.as_deref().and_then(|topic| broker.topics.get(topic));
     let fields = ConsumeDirectly {
         broker_name: Some(broker.config.name.as_str().into()),
@@ -46,6 +48,7 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Hand
         group_sys_flag: broker.groups.get(&r.consumer_group).map(|group| group.group_sys_flag),
         ..r.clone()
     };
+
     relay(broker, &r.consumer_group, &r.client_id, RequestCode::CONSUME_MESSAGE_DIRECTLY, &fields, &record)
         .map(HandlerResult::suspend)
 }
@@ -59,9 +62,11 @@ pub fn status(broker: &Broker, r: &GetConsumerStatus<'_>) -> Result<HandlerResul
             "No Any Consumer online in the consumer group: [{group}]"
         )));
     }
+
     if let Some(only) = r.client_id.as_deref().filter(|id| !id.trim().is_empty()) {
         clients.retain(|client| client == only);
     }
+
     let mut collector = StatusCollector::default();
     for client in clients {
         match relay(broker, group, &client, RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT, r, b"") {

@@ -46,10 +46,12 @@ fn validate(
         let remark = format!("retryQueueNums {} is not between 0 and {MAX_QUEUES}", group.retry_queue_nums);
         return Err(ResponseError::invalid(remark));
     }
+
     let old = broker.groups.get(&group.group_name).map(Arc::unwrap_or_clone).unwrap_or_default();
     group.attributes = attributes::GROUP.apply_map(old.attributes, &group.attributes)?;
     // Forbidden topics count towards the size limit.
     group.forbidden_topics = old.forbidden_topics;
+
     let bytes = group.encode().len();
     if bytes > MAX_CONFIG {
         let remark =
@@ -87,6 +89,7 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
             );
             return Err(ResponseError::invalid(remark));
         }
+
         broker.edit_group(&r.group, |group| {
             if readable {
                 _ = group.forbidden_topics.remove(&*r.topic);
@@ -95,6 +98,7 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
             }
         })?;
     }
+
     let readable =
         broker.groups.get(&r.group).is_none_or(|group| !group.forbidden_topics.contains(&*r.topic));
     Ok(GroupForbidden { group: r.group.into(), readable, topic: r.topic.into() })

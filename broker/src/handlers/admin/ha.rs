@@ -29,6 +29,7 @@ pub fn epochs(broker: &Broker) -> Result<EpochCache, ResponseError> {
     if broker.failover.is_none() {
         return Err(ResponseError::failed("this request only for controllerMode"));
     }
+
     let epochs = broker.store.epochs().epochs;
     let written = broker.store.written();
     let ends = epochs.iter().skip(1).map(|next| next.begin).chain([written]);
@@ -37,6 +38,7 @@ pub fn epochs(broker: &Broker) -> Result<EpochCache, ResponseError> {
         epoch: epoch.epoch.try_into().unwrap_or(i32::MAX),
         start_offset: epoch.begin as i64,
     });
+
     Ok(EpochCache {
         broker_id: broker.role.id(),
         broker_name: broker.config.name.clone(),

@@ -35,6 +35,7 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     let unique = r.unique_key_query.as_deref() == Some("true") || r.index_type.as_deref() == Some("U");
     let max = if unique { MAX_FOUND } else { (r.max_num.max(1) as usize).min(MAX_FOUND) };
     let times = if unique { 0..=i64::MAX } else { r.begin_timestamp..=r.end_timestamp };
+
     let (mut found, is_partial) = match r.index_type.as_deref() {
         Some("T") if !unique => {
             (blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?, false)
@@ -44,10 +45,12 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     if request.hides_pop_retries(&r.topic) {
         retain(&mut found, |record| !retry_owner::is_ambiguous_pop_retry(record));
     }
+
     if let Some(group) = r.retry_group.as_deref().filter(|group| unique && request.may_query_retries(group)) {
         found.splice(..0, blocking(|| find_retries(broker, r, group))?);
         found.truncate(max);
     }
+
     if found.is_empty() && is_partial {
         let remark = format!(
             "can not find message: a query searches the newest {MAX_KEY_PACKS} packs of the archive within its time range; narrow the time range"
@@ -60,6 +63,7 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
             "can not find message, maybe time range not correct",
         ));
     }
+
     let mut body = Vec::new();
     for record in found {
         if body.len() + record.len() > MAX_BODY {
@@ -67,6 +71,7 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
         }
         body.extend_from_slice(&record);
     }
+
     let fields = QueryMessageReply {
         index_last_update_timestamp: broker.store.last_store_time(),
         index_last_update_phyoffset: broker.store.written() as i64,
@@ -87,11 +92,13 @@ fn find_by_key(
     if found.len() >= max || (is_unique && !found.is_empty()) {
         return Ok((found, false));
     }
+
     let search = |times| cold::find_by_key(broker, (topic, &r.key), times, (max - found.len(), MAX_BODY));
     let mut archived = search(times)?;
     if is_unique && archived.is_partial && archived.records.is_empty() {
         archived.records = search(r.begin_timestamp..=r.end_timestamp)?.records;
     }
+
     // Retention may have run between the two searches.
     archived.records.retain(|record| found.iter().all(|local| local != record));
     found.extend(archived.records.into_iter().map(Vec::from));
@@ -103,6 +110,7 @@ fn find_retries(broker: &Broker, r: &QueryMessage<'_>, group: &str) -> Result<Ve
     if groups::check_name(group).is_err() {
         return Ok(Vec::new());
     }
+
     let [v1, v2] = Source::RETRIES.map(|source| (source.topic(&r.topic, group), names::ORIGIN_GROUP, group));
     let mut found = Vec::new();
     for (topic, name, value) in [v1, v2, (retry_topic(group), names::RETRY_TOPIC, &*r.topic)] {

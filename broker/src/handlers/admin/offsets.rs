@@ -41,6 +41,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     let list = r.topic_list.as_deref().map(named).filter(|list| !list.is_empty());
     let one = || r.topic.as_deref().filter(|topic| !topic.is_empty()).map(|topic| vec![topic.to_owned()]);
     let topics = list.or_else(one).unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
+
     let mut stats = ConsumeStats::default();
     let mut listed = 0;
     for topic in topics {
@@ -51,6 +52,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
                 format!("the topics have more than {MAX_LISTED_QUEUES} queues; request fewer topics");
             return Err(ResponseError::failed(remark));
         }
+
         if broker.unordered.contains(broker, &r.consumer_group, &topic, Instant::now()) {
             stats.unordered_topics.push(topic.clone());
         }
@@ -60,6 +62,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
             stats.offset_table.insert(broker.message_queue(&topic, id), queue_stats(broker, r, progress)?);
         }
     }
+
     Ok(stats)
 }
 
@@ -77,6 +80,7 @@ fn queue_stats(
         (Some(queue), Some(last)) => queue_offset::store_time(broker, queue, last)?,
         _ => None,
     };
+
     Ok(OffsetWrapper {
         broker_offset: progress.max as i64,
         consumer_offset: progress.consumed as i64,
@@ -109,6 +113,7 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
             broker.topics.get(topic).is_some_and(|topic| topic.order || !r.is_order)
                 && broker.clients.subscription(&group, topic) != Some(None)
         };
+
         let mut of_group = Vec::new();
         for topic in lag::topics(broker, &group).into_iter().filter(is_wanted) {
             let one = GetConsumeStats {
@@ -126,6 +131,7 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
         }
         list.consume_stats_list.push(BTreeMap::from([(group, of_group)]));
     }
+
     let body = list.encode();
     if body.len() > MAX_BODY {
         return Err(ResponseError::failed(format!(
@@ -141,6 +147,7 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
     let excluded: Vec<&str> = r.filter_groups.as_deref().unwrap_or_default().split(',').collect();
     let mut groups = broker.offsets.groups_of(&r.topic);
     groups.retain(|group| !excluded.contains(&group.as_str()));
+
     let mut slowest = Queues::new();
     for (queue_id, offset) in groups.iter().flat_map(|group| broker.offsets.of(group, &r.topic)) {
         let queue = broker.store.queue(&r.topic, queue_id as u32);
@@ -148,11 +155,13 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
             slowest.entry(queue_id).and_modify(|known| *known = offset.min(*known)).or_insert(offset);
         }
     }
+
     for (queue_id, compared) in broker.offsets.of(&r.compare_group, &r.topic) {
         if slowest.get(&queue_id).is_none_or(|offset| *offset > compared) {
             slowest.insert(queue_id, i64::MAX);
         }
     }
+
     CorrectionOffsets { correction_offsets: slowest }
 }
 
@@ -161,6 +170,7 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
 pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, ResponseError> {
     let group = &*r.group;
     let topic = &*r.topic;
+
     if !broker.role.is_master() {
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
@@ -170,6 +180,7 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
     if broker.groups.get(group).is_none() {
         return Err(ResponseError::no_group(format!("Group {group} does not exist")));
     }
+
     let queues = 0..config.read_queue_nums;
     let queues: Queues = match r.queue_id {
         ..0 => {
@@ -184,6 +195,7 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
             return Err(ResponseError::invalid(remark));
         }
     };
+
     broker.reset_offsets(group, topic, &queues)?;
     let queue = |id| broker.message_queue(topic, id);
     Ok(ResetOffset { offset_table: queues.into_iter().map(|(id, offset)| (queue(id), offset)).collect() })
@@ -196,6 +208,7 @@ fn target_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> R
     let (min, max) = broker.store.queue(&r.topic, queue_id as u32).map_or((0, 0), |queue| queue.bounds());
     let min = min as i64;
     let max = max as i64;
+
     // One past the maximum offset is accepted, as in Java.
     let min = if (min..=max + 1).contains(&offset) { min } else { queue_offset::min(broker, &bound)?.offset };
     if !(min..=max + 1).contains(&offset) {
@@ -219,12 +232,14 @@ fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Resul
 pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseError> {
     let from = &*r.src_group;
     let to = &*r.dest_group;
+
     if !broker.role.is_master() {
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     if broker.group_or_create(to)?.is_none() {
         return Err(ResponseError::no_group(format!("Group {to} does not exist")));
     }
+
     let topics = match r.topic.as_deref().filter(|topic| !topic.trim().is_empty()) {
         Some(topic) => vec![topic.to_owned()],
         None => broker.offsets.topics_of(from),

@@ -27,6 +27,7 @@ fn decide_length(sizes: impl ExactSizeIterator<Item = usize>) -> usize {
         bytes <= PAGE_BYTES
     });
     let fitting = fitting.count().max(1);
+
     // Java's client stops when it has all entries but one.
     if fitting + 1 >= left { left } else { fitting }
 }

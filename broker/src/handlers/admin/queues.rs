@@ -32,16 +32,19 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
     if !(0..topic.read_queue_nums.max(topic.write_queue_nums)).contains(&r.queue_id) {
         return Err(ResponseError::failed(format!("{}@{} is not exist!", r.queue_id, r.topic)));
     }
+
     let mut response = QueueEntries::default();
     if let Some(group) = &r.consumer_group {
         response.subscription_data = broker.clients.subscription(group, &r.topic).flatten();
         response.filter_data =
             response.subscription_data.is_none().then(|| format!("{group}@{} is not online!", r.topic));
     }
+
     let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) else { return Ok(response) };
     let subscription = response.subscription_data.as_ref();
     let selector = subscription
         .and_then(|s| selector::read(&broker.expressions, Some(&s.expression_type), &s.sub_string).ok());
+
     let entries = blocking(|| read(&queue, r.index, r.count.clamp(0, MAX_ENTRIES) as u64))?;
     response.queue_data.extend(entries.iter().map(|entry| QueueEntry {
         eval: selector.as_ref().is_some_and(|selector| selector.tags.matches(entry.tags_code)),
@@ -49,6 +52,7 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
         physic_size: entry.size as i32,
         tags_code: entry.tags_code,
     }));
+
     let (min, max) = queue.bounds();
     Ok(QueueEntries { min_queue_index: min as i64, max_queue_index: max as i64, ..response })
 }
@@ -57,6 +61,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
     let queue = broker.store.queue(&r.topic, queue_id as u32);
     let min = queue.as_ref().map_or(Ok(0), |queue| cold::first_offset(broker, queue))? as i64;
     let max = queue.as_ref().map_or(0, |queue| queue.bounds().1) as i64;
+
     let stored = |offset: i64| -> Result<Option<i64>, ResponseError> {
         let Some(queue) = &queue else { return Ok(None) };
         if (min..queue.bounds().0 as i64).contains(&offset) {
@@ -64,6 +69,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
         }
         Ok(read(queue, offset, 1)?.first().map_or(Ok(None), |entry| broker.store.intact_store_time(entry))?)
     };
+
     let next = broker.offsets.get(&r.group, &r.topic, queue_id).unwrap_or(min).max(min);
     Ok(QueueTimeSpan {
         consume_time_stamp: stored((next - 1).max(min))?.unwrap_or(NO_TIME),

@@ -37,10 +37,12 @@ pub fn exchange_ha_info(
         }
         return Ok(None);
     }
+
     let Role::Master(_) = broker.role.current() else {
         // A response without fields signals that this broker is not the master.
         return Ok(None);
     };
+
     let mut response = ExchangeHaInfoReply {
         master_ha_address: Some(broker.ha_address().into()),
         // As in Java: the end of the log at startup.
@@ -54,8 +56,10 @@ pub fn exchange_ha_info(
         if broker.metadata.enable(&broker.offsets) {
             info!("first slave joined, logging topic, group and offset changes from now on");
         }
+
         response.cluster_name = Some(broker.config.cluster.clone().into());
         response.broker_name = Some(broker.config.name.clone().into());
+
         // Read the log's end first: the slave skips the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
         let dropped = broker.store.dropped();
@@ -63,6 +67,7 @@ pub fn exchange_ha_info(
         let claim = broker.archive.record().token();
         return Ok(Some((response, Some(JoinReply { dropped, elected, tables_damaged, claim }))));
     }
+
     Ok(Some((response, None)))
 }
 
@@ -76,9 +81,11 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, ResponseError>
             format!("this broker belongs to group {} of cluster {}, the requester to another", own.1, own.0);
         return Err(ResponseError::no_permission(remark));
     }
+
     let epochs = epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
     let requested = History { begin, end: end.min(begin.saturating_add(repair::MAX_RANGE)), epochs };
     let common_end = || history(&broker.store).common_end(&requested).clamp(begin, requested.end.max(begin));
+
     let mut bytes =
         blocking(|| broker.store.read_verified(begin..common_end())).map_err(ResponseError::failed)?;
     // The log may have been truncated and written again meanwhile.
@@ -90,11 +97,13 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, ResponseError>
 fn elected_log(broker: &Broker) -> Option<ElectedLog> {
     let master_epoch = || broker.role.master().confirmer()?.with(|set, _| set.epoch());
     let epoch = master_epoch()?;
+
     let store = &broker.store;
     let starts = store.starts();
     let epochs = store.epochs().epochs.iter().map(|epoch| (epoch.epoch, epoch.begin)).collect();
     let log =
         ElectedLog { epoch, begin: starts.physical, end: store.written(), epochs, starts: starts.queues };
+
     (master_epoch() == Some(epoch)).then_some(log)
 }
 
@@ -113,6 +122,7 @@ pub fn timer_checkpoint(broker: &Broker) -> Result<TimerCheckpoint, ResponseErro
     let Some(status) = broker.timers.status(broker) else { return Ok(TimerCheckpoint::default()) };
     let done_ms =
         status.done_before_ms.ok_or_else(|| ResponseError::failed("timers are being loaded, retry later"))?;
+
     let offset = (status.counted + status.uncounted) as i64;
     Ok(TimerCheckpoint {
         last_read_time_ms: done_ms - done_ms % 1_000,

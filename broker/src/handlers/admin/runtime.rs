@@ -98,10 +98,12 @@ pub fn info(broker: &Broker) -> KvTable {
         put(&format!("msgPutTotal{when}"), put_then.to_string());
         put(&format!("msgGetTotal{when}"), got_then.to_string());
     }
+
     let bytes = store.written().saturating_sub(store.opened().end);
     put("putMessageTimesTotal", total_put.to_string());
     put("putMessageSizeTotal", bytes.to_string());
     put("putMessageAverageSize", format!("{:.1}", bytes as f64 / total_put.max(1) as f64));
+
     let times = broker.requests.latencies(&[RequestCode::SEND_MESSAGE_V2.0, RequestCode::SEND_MESSAGE.0]);
     put("putMessageDistributeTime", distribution(&times));
     put("putMessageEntireTimeMax", longest_ms(&times).to_string());
@@ -114,6 +116,7 @@ pub fn info(broker: &Broker) -> KvTable {
         let end = store.queue(SCHEDULE_TOPIC, level - 1).map_or(0, |queue| queue.bounds().1);
         put(&format!("scheduleMessageOffset_{level}"), format!("{},{end}", end.saturating_sub(waiting)));
     }
+
     let timers = broker.timers.status(broker).unwrap_or_default();
     put("timerReadBehind", timers.done_before_ms.map_or(0, |ms| (now_ms() - ms).max(0) / 1_000).to_string());
     put("timerOffsetBehind", timers.uncounted.to_string());
@@ -125,11 +128,13 @@ pub fn info(broker: &Broker) -> KvTable {
     put("commitLogMaxOffset", store.written().to_string());
     put("earliestMessageTimeStamp", earliest(broker).to_string());
     put("remainHowManyDataToFlush", format_bytes(store.written().saturating_sub(store.flushed_offset())));
+
     let used = store.used_percent() as f64 / 100.0;
     put("commitLogDiskRatio", used.to_string());
     put("consumeQueueDiskRatio", used.to_string());
     let (total, free) = store.space().map_or((0, 0), |space| (space.total, space.free));
     put("commitLogDirCapacity", format!("Total : {}, Free : {}.", format_bytes(total), format_bytes(free)));
+
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
@@ -161,6 +166,7 @@ fn distribution(times: &[(f64, u64)]) -> String {
         counts[at] += count;
         from = *to;
     }
+
     let parts = std::iter::zip(LATENCY_BUCKETS, counts);
     parts
         .map(|((name, _), count)| format!("{name}:{}", count.min(i32::MAX as u64)))

@@ -25,6 +25,7 @@ pub fn show(broker: &Broker) -> Result<HandlerResult, ResponseError> {
     pairs.extend(broker.access.quota_properties());
     // Tools expect id 0 for the master, even in controller mode.
     pairs.insert("brokerId".to_owned(), broker.role.id().to_string());
+
     let version = String::from_utf8(broker.live.version().encode()).map_err(ResponseError::failed)?;
     let body = config::write(&Vec::from_iter(pairs)).into_bytes();
     Ok(HandlerResult::fields_and_bytes(BrokerConfigReply { version: version.into() }, body))

@@ -41,6 +41,7 @@ pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
         order: r.order,
         attributes,
     };
+
     check_config(broker, &topic)?;
     broker.put_topic(topic)
 }
@@ -55,6 +56,7 @@ pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseEr
         bytes += Size::of_topic(topic).bytes;
         limits::check_list(broker, bytes)?;
     }
+
     list.iter().try_for_each(|t| check_config(broker, t))?;
     broker.put_topics(list)
 }
@@ -65,6 +67,7 @@ fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseErro
     if broker.topics.is_system(name) {
         return Err(ResponseError::invalid(format!("The topic[{name}] is conflict with system topic.")));
     }
+
     for (what, n) in [("readQueueNums", topic.read_queue_nums), ("writeQueueNums", topic.write_queue_nums)] {
         if !(0..=MAX_QUEUES).contains(&n) {
             return Err(ResponseError::invalid(format!("{what} {n} is not between 0 and {MAX_QUEUES}")));
@@ -76,11 +79,13 @@ fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseErro
             topic.perm
         )));
     }
+
     let bytes = topic.encode().len();
     if bytes > MAX_CONFIG {
         let remark = format!("topic[{name}]: {bytes} bytes of settings are more than {MAX_CONFIG}");
         return Err(ResponseError::invalid(remark));
     }
+
     retention::check_topic(broker, topic)
 }
 
@@ -97,6 +102,7 @@ pub fn delete(broker: &Broker, r: &TopicName<'_>, for_group: Option<&str>) -> Re
     if broker.topics.is_system(&r.topic) {
         return Err(ResponseError::invalid(format!("The topic[{}] is conflict with system topic.", r.topic)));
     }
+
     if let Some(group) = for_group
         && broker.topics.get(&r.topic).is_some()
         && revive::owners(broker, &r.topic).any(|(owner, _)| owner != group)
@@ -135,6 +141,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
     let topic = find(broker, &r.topic)?;
     let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
     let mut table = TopicStatsTable { topic_put_tps, ..Default::default() };
+
     for id in 0..queues_in_use(&topic) {
         let mut offset = TopicOffset::default();
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {

@@ -29,6 +29,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
             "there is no access control without an inner user; set innerUserFile",
         ));
     }
+
     // Authenticate in every mode, or anyone could create a super user before ACLs are enforced.
     let caller_privilege = broker.access.enforce(auth::source(broker, peer), frame)?.account.privilege;
     let edit = Edit::read(frame)?;
@@ -36,6 +37,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         let remark = format!("User:{} comes from superUserFile or innerUserFile; change it there", edit.name);
         return Err(ResponseError::no_permission(remark));
     }
+
     if !broker.role.is_master() {
         if is_for_master(frame) {
             return Err(master_only_error());
@@ -43,6 +45,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         edit.check_privilege(broker.users.get(&edit.name).as_ref(), caller_privilege)?;
         return Ok(HandlerResult::suspend(AwaitedEdit(edit)));
     }
+
     let mutate = |changes: &mut Vec<Change>| {
         let user = match apply_edit(broker, &edit, caller_privilege, &keys) {
             Ok(user) => user,
@@ -54,6 +57,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
         changes.push(user.map_or_else(|| Change::DeleteUser { name: edit.name.clone() }, Change::PutUser));
         Ok(Ok(()))
     };
+
     blocking(|| broker.metadata.change(broker, mutate)).map_err(ResponseError::failed)??;
     Ok(HandlerResult::success().defer_until(broker.metadata.ack_condition(broker)))
 }
@@ -69,6 +73,7 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
     let identity = broker.access.identify(auth::source(broker, peer), frame);
     let is_super = identity.as_ref().is_ok_and(|identity| identity.account.privilege >= Privilege::Super);
     let keys = if is_super { broker.access.keys() } else { Keyring::default() };
+
     let configured = broker.access.authorizer.configured();
     let info = |username: String| {
         if !configured.contains(&username) {
@@ -78,6 +83,7 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
         let user_status = Some(ENABLE.to_owned());
         Some(UserInfo { username, user_type, user_status, ..UserInfo::default() })
     };
+
     // Not for the inner user, as which proxies, gateways and the operator poll users.
     let audit = |found: &[UserInfo], name: &str| {
         let passwords = found.iter().filter(|user| user.password.is_some()).count();
@@ -90,12 +96,14 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
             info!(target: "audit", user = account.name, %from, request, resource, passwords, "passwords read");
         }
     };
+
     if RequestCode(frame.header.code) == RequestCode::GET_USER {
         let name = field(frame, "username");
         let found = info(name.clone());
         audit(found.as_slice(), &name);
         return optional_response(found);
     }
+
     let filter = field(frame, "filter");
     let names = broker.users.all().into_iter().map(|user| user.name).chain(configured.clone());
     let names: std::collections::BTreeSet<_> = names.filter(|name| name.contains(&filter)).collect();
