@@ -97,9 +97,10 @@ async fn drive(
                 serving.as_mut().graceful_shutdown();
                 if timeout(GOAWAY_GRACE_PERIOD, open_calls.drive(serving.as_mut())).await.is_err() {
                     connection.closing.trigger();
-                    let longest_call = match connection.slot.is_logged_in() {
-                        true => config.max_polling + config.shutdown_timeout,
-                        false => CALL_TIMEOUT,
+                    let longest_call = if connection.slot.is_logged_in() {
+                        config.max_polling + config.shutdown_timeout
+                    } else {
+                        CALL_TIMEOUT
                     };
                     let _ = timeout(longest_call, open_calls.drive(serving)).await;
                 }

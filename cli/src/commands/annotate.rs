@@ -165,12 +165,12 @@ fn replace_annotation(cluster: &ObservedCluster, pod: &str) -> anyhow::Result<St
 
 fn replace_warning(cluster: &ObservedCluster, pod: &str) -> String {
     let mut elected = cluster.status.brokers.group_statuses.iter().filter(|group| group.epoch.is_some());
-    let lost = match pod.ends_with("-0") {
-        _ if elected.any(|group| group.members.iter().any(|member| member.pod == pod)) => {
-            "it copies from the current master, and messages that only it had are lost"
-        }
-        true => "it is the master: messages that only it had are lost",
-        false => "it copies from its master again",
+    let lost = if elected.any(|group| group.members.iter().any(|member| member.pod == pod)) {
+        "it copies from the current master, and messages that only it had are lost"
+    } else if pod.ends_with("-0") {
+        "it is the master: messages that only it had are lost"
+    } else {
+        "it copies from its master again"
     };
     format!("the data on the volume of {pod} will be discarded: {lost}")
 }

@@ -116,10 +116,12 @@ impl Follower {
     ) -> Result<()> {
         let Target { timeline, end, snapshot } = target;
         let log = replica.bounds();
-        let common = match self.timeline == Some(timeline.id) {
-            _ if log.is_empty() => None,
-            true => Some(log.end),
-            false => compare::common_end(group, timeline, replica).await?,
+        let common = if log.is_empty() {
+            None
+        } else if self.timeline == Some(timeline.id) {
+            Some(log.end)
+        } else {
+            compare::common_end(group, timeline, replica).await?
         };
         // A log that was started for a later snapshot may lack segments that this one needs, until it reaches that snapshot.
         let is_later =

@@ -108,10 +108,12 @@ impl Health {
         let limit = if started { HEARTBEAT_TIMEOUT } else { PROGRESS_TIMEOUT };
         let last = Duration::from_millis(self.state.last_beat_ms.load(Ordering::Relaxed));
         let silent = self.state.created.elapsed().saturating_sub(last);
-        match silent < limit {
-            true => Ok(()),
-            false if started => Err(format!("no beat of the event loop for {} s", silent.as_secs())),
-            false => Err(format!("no progress of the recovery for {} s", silent.as_secs())),
+        if silent < limit {
+            Ok(())
+        } else if started {
+            Err(format!("no beat of the event loop for {} s", silent.as_secs()))
+        } else {
+            Err(format!("no progress of the recovery for {} s", silent.as_secs()))
         }
     }
 

@@ -109,11 +109,13 @@ async fn run_connection(
             () = wake.notified() => {}
             () = sleep_until(due.unwrap_or(last_activity)), if due.is_some() => {}
             _ = rechecks.tick(), if !is_closing => links.recheck(),
-            _ = heartbeats.tick() => match !is_read_paused && last_activity.elapsed() > idle_timeout {
-                true => links.fail(&Condition::Limit.error(format_args!("silent for {idle_timeout:?} (amqpIdleTimeoutMillis)"))),
-                false if heartbeat.is_some() => links.endpoint.output.extend(frame::HEARTBEAT),
-                false => {}
-            },
+            _ = heartbeats.tick() => {
+                if !is_read_paused && last_activity.elapsed() > idle_timeout {
+                    links.fail(&Condition::Limit.error(format_args!("silent for {idle_timeout:?} (amqpIdleTimeoutMillis)")));
+                } else if heartbeat.is_some() {
+                    links.endpoint.output.extend(frame::HEARTBEAT);
+                }
+            }
             () = &mut close_requested, if !is_closing => is_closing = true,
         }
         if is_read_paused {

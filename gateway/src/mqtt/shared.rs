@@ -162,10 +162,12 @@ impl Readers {
                 load.wait_for(|load| load.has_left || load.popped < self.window).await.ok().map(|load| *load);
             let Some(Load { popped, has_left: false }) = ready else { return };
             let earliest = Instant::now() + RETRY_DELAY;
-            let result = match is_started {
-                _ if self.gateway.mqtt.is_full() => Ok(false),
-                true => self.pop(&broker, &topic, (self.window - popped).min(POP_MESSAGES)).await,
-                false => self.start(&broker, &topic).await.map(|()| true),
+            let result = if self.gateway.mqtt.is_full() {
+                Ok(false)
+            } else if is_started {
+                self.pop(&broker, &topic, (self.window - popped).min(POP_MESSAGES)).await
+            } else {
+                self.start(&broker, &topic).await.map(|()| true)
             };
             is_started = result.is_ok() && (is_started || result == Ok(true));
             match result {

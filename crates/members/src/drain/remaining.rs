@@ -258,10 +258,12 @@ fn presence(snapshot: &Snapshot, group: &str, topic: &str) -> Presence {
     let reads =
         |at: &&Connected| at.topics.is_empty() || at.topics.contains(topic) || at.topics.contains(origin);
     let reading: Vec<&Connected> = connected.iter().filter(reads).collect();
-    match reading.iter().all(|at| at.broadcasts) {
-        _ if reading.is_empty() => Presence::OtherTopics,
-        true => Presence::Broadcasts,
-        false => Presence::Reads,
+    if reading.is_empty() {
+        Presence::OtherTopics
+    } else if reading.iter().all(|at| at.broadcasts) {
+        Presence::Broadcasts
+    } else {
+        Presence::Reads
     }
 }
 
