@@ -173,11 +173,13 @@ impl fmt::Display for SecurityModes {
         if self.client_auth != ClientAuth::None {
             write!(out, "client certificates {:?}, ", self.client_auth)?;
         }
+
         write!(out, "TLS between servers {:?}, ", self.internal)?;
         match self.acl {
             Some(mode) => write!(out, "access control {mode:?} with default {:?}", self.default_policy)?,
             None => write!(out, "no access control")?,
         }
+
         if let Some(mode) = self.quota_mode {
             write!(out, ", quotas {mode:?}")?;
         }

@@ -83,10 +83,12 @@ pub(crate) fn settings(desired: &Desired, record: &ArchiveRecord, group: u32, or
             settings.extend(claim.map(|(_, claim)| (key.to_owned(), claim.to_owned())));
         }
     }
+
     if let Some(restore) = desired.spec().restore.as_ref().filter(|_| !record.served.contains(&group)) {
         settings.extend(restore.time().map(|time| ("restoreTime".to_owned(), time.to_string())));
         settings.extend(restore.from.iter().flat_map(|from| location_settings(RESTORE, from)));
     }
+
     settings
 }
 
@@ -108,6 +110,7 @@ pub(crate) fn invalid_claims(desired: &Desired, next: u32) -> Vec<Waiting> {
             found.push(Waiting::blocked("RequestRefused", message));
         }
     }
+
     found
 }
 
@@ -142,6 +145,7 @@ fn usable_location(desired: &Desired, archive: &Archive, group: u32, ordinal: u3
     if !shared.contains_key("archiveUrl") {
         return None;
     }
+
     let pod = desired.names.broker(group, ordinal);
     let stored = LOCATION_KEYS.iter().filter_map(|key| {
         let key = format!("{ARCHIVE}{key}");
@@ -169,6 +173,7 @@ fn mounts_of(prefix: &str, location: &Location) -> Vec<SecretMount> {
         ("credentials", credentials, "CredentialsDir", ""),
         ("keys", location.encryption.as_ref().map(|given| &given.secret_ref), "KeyFile", "/keys"),
     ];
+
     let mounts = secrets.into_iter().filter_map(|(purpose, secret, key, file)| {
         let path = format!("/etc/gantry/{prefix}-{purpose}");
         Some(SecretMount {

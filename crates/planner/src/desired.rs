@@ -187,6 +187,7 @@ fn pinned_version(observed: &Observed, names: &Names) -> Option<String> {
     let labels = objects
         .filter(|object| !object.foreign)
         .map(|object| object.json["metadata"]["labels"][VERSION].as_str());
+
     let candidates =
         labels.chain([observed.cluster.status.version.as_deref(), Some(observed.operator.version.as_str())]);
     // Labels have `_` for the `+` of `+build`.

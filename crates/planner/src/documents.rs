@@ -109,6 +109,7 @@ pub fn plan(input: &PlanInput, now: Timestamp, generate_password: &mut dyn FnMut
     let (claims, admissions) = claims::admit(input);
     let owners = json!({ "topics": {}, "groups": {}, "users": {} });
     let mut plan = Plan { claims, owners, calls: Vec::new(), outcomes: Vec::new(), requeue_after: RESYNC };
+
     for (document, admission) in input.documents.iter().zip(admissions) {
         let mut comparison = Comparison::new(input, document, now);
         match admission {
@@ -116,6 +117,7 @@ pub fn plan(input: &PlanInput, now: Timestamp, generate_password: &mut dyn FnMut
             Err((reason, why)) => comparison.outcome.set_reason(reason, why),
         }
         let (outcome, calls) = comparison.finish();
+
         if let Some(entity) = outcome.manages.as_ref().filter(|_| !outcome.release) {
             plan.owners[format!("{}s", entity.kind.noun())][&entity.name] = json!(document.path());
         }
@@ -123,11 +125,13 @@ pub fn plan(input: &PlanInput, now: Timestamp, generate_password: &mut dyn FnMut
         plan.calls.extend(calls);
         plan.outcomes.push(outcome);
     }
+
     let revoked = claims::revoke(input, &plan.claims, &plan.calls);
     plan.calls.extend(revoked);
     if input.unreachable_reason().is_some() {
         plan.requeue_after = plan.requeue_after.min(Reason::ClusterNotReady.requeue_after());
     }
+
     plan
 }
 
@@ -152,6 +156,7 @@ impl<'a> Comparison<'a> {
     fn compare(&mut self, claims: &Claims, generate_password: &mut dyn FnMut(usize) -> String) {
         let document = self.document;
         self.outcome.manages = document.is_managed().then(|| self.entity.clone());
+
         if let Some(problem) = &document.problem {
             return self.outcome.set_reason(Reason::Invalid, problem.clone());
         }
@@ -163,6 +168,7 @@ impl<'a> Comparison<'a> {
         if needs_all && self.input.unreachable_reason().is_some() {
             return;
         }
+
         match &document.spec {
             Spec::Topic(spec) => topics::compare(self, spec),
             Spec::Group(spec) => groups::compare(self, spec),
@@ -192,6 +198,7 @@ impl<'a> Comparison<'a> {
     fn finish(self) -> (Outcome, Vec<Call>) {
         let Comparison { input, document, mut calls, differences, mut outcome, .. } = self;
         let before = Reason::of(document);
+
         if !document.is_managed() {
             calls.clear();
             if let Some(first) = differences.first().filter(|_| outcome.reason.is_ready()) {
@@ -202,12 +209,14 @@ impl<'a> Comparison<'a> {
         } else if before == Some(Reason::InSync) && !differences.is_empty() {
             outcome.record_drift(differences);
         }
+
         if let Some(why) = input.unreachable_reason().filter(|_| outcome.reason.is_ready()) {
             // Keep a ready status. Otherwise every master restart would rewrite every status twice.
             outcome.keeps_status =
                 before.is_some_and(Reason::is_ready) && calls.is_empty() && !document.deleting;
             outcome.set_reason(Reason::ClusterNotReady, why);
         }
+
         let waits = document.reclaims()
             && !matches!(outcome.reason, Reason::Deleted | Reason::Conflict | Reason::NotAllowed);
         outcome.release = document.deleting && !waits;

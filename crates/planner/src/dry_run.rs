@@ -85,6 +85,7 @@ pub fn new_cluster(validated: &Validated, operator: &OperatorSettings) -> Observ
         ..ObservedNode::default()
     };
     let class = ObservedStorageClass { can_expand: true, is_default: true };
+
     Observed {
         operator: operator.clone(),
         cluster: ObservedCluster {
@@ -109,13 +110,16 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
     let mut waiting = Vec::new();
     let mut idle = Duration::ZERO;
     let mut interval = RECONCILE_INTERVAL;
+
     for _ in 0..MAX_RECONCILES {
         simulator.tick();
         let plan = plan(validated, &simulator.observed(), simulator.now);
         recorder.record(&simulator, &plan.steps, &plan.waiting);
+
         let is_idle = plan.steps.is_empty() && !simulator.is_about_to_change();
         let approval = plan.waiting.iter().any(|waiting| waiting.reason == "AwaitingApproval");
         let rollout = plan.status.rollout.as_ref().map(|rollout| rollout.id.clone());
+
         for step in &plan.steps {
             simulator.execute(step);
         }
@@ -123,6 +127,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
             simulator.kubernetes.cluster.status = plan.status;
         }
         waiting = plan.waiting;
+
         if !is_idle {
             (idle, interval) = (Duration::ZERO, RECONCILE_INTERVAL);
         } else if approval && let Some(id) = rollout {
@@ -142,6 +147,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
         }
         simulator.advance(interval);
     }
+
     let gaps = gaps(&validated.cluster().spec).unwrap_or_default();
     let Recorder { timeline, pauses, .. } = recorder;
     DryRun {
@@ -156,6 +162,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
 fn limits(validated: &Validated) -> Vec<String> {
     let effective = manifest::resolve(validated);
     let Some(controllers) = effective.controllers else { return Vec::new() };
+
     let listeners = validated.cluster().spec.listeners.iter().filter(|listener| !can_redirect(listener));
     let of_listeners = listeners.map(|listener| {
         format!(
@@ -164,6 +171,7 @@ fn limits(validated: &Validated) -> Vec<String> {
             listener.name, listener.kind
         )
     });
+
     let of_min_in_sync = match controllers.min_in_sync_replicas {
         min_in_sync if min_in_sync == effective.brokers.replicas_per_group => Some(
             "minInSyncReplicas equals replicasPerGroup: a broker group accepts no messages while any \
@@ -176,6 +184,7 @@ fn limits(validated: &Validated) -> Vec<String> {
     };
     let alone = (controllers.replicas == 1)
         .then_some("there is one controller: no failover is possible while it is unavailable");
+
     of_listeners.chain(of_min_in_sync.into_iter().chain(alone).map(str::to_owned)).collect()
 }
 
@@ -217,6 +226,7 @@ impl Recorder {
                 _ => None,
             })
         };
+
         // A group stops accepting writes if it restarts in this reconcile or became unwritable since the previous one.
         let stops: BTreeSet<u32> = self
             .writable
@@ -235,6 +245,7 @@ impl Recorder {
                 });
             }
         }
+
         for (group, position) in self.open.clone() {
             let pause = &mut self.pauses[position];
             pause.restarts.extend(restarting(group));
@@ -247,6 +258,7 @@ impl Recorder {
                     writable.iter().any(|other| *other != group && !stops.contains(other));
             }
         }
+
         self.writable = writable;
     }
 }

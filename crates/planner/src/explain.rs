@@ -76,6 +76,7 @@ pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
     let ready = cluster.condition("Ready");
     let is_current = cluster.status.observed_generation == Some(cluster.generation);
     let is_ready = is_current && !cluster.deleting && ready.is_some_and(|ready| ready.status == "True");
+
     let mut findings = operator_findings(input, now);
     let deletion_waits = cluster.deleting && !is_current;
     // The previous state of a cluster that is being deleted is irrelevant.
@@ -96,6 +97,7 @@ pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
         findings.extend(conditions);
         findings.extend(others);
     }
+
     let headline = match ready {
         _ if deletion_waits => "it is marked for deletion, and the deletion is pending".to_owned(),
         Some(ready) if is_ready => format!("it is ready: {}", ready.message),
@@ -138,6 +140,7 @@ fn operator_findings(input: &ExplainInput, now: Timestamp) -> Vec<Finding> {
     let check_pods = format!("check its pods: kubectl get pods -A -l {label}={value}");
     let observed = cluster.status.observed_generation.filter(|generation| *generation >= 0);
     let waits = observed != Some(cluster.generation);
+
     if let Some((lease, late)) = input.lease.as_ref().and_then(|lease| Some((lease, overdue_s(lease, now)?)))
     {
         let name = |part: &Option<String>| part.clone().unwrap_or_default();
@@ -151,6 +154,7 @@ fn operator_findings(input: &ExplainInput, now: Timestamp) -> Vec<Finding> {
             link: None,
         });
     }
+
     let paused = cluster.condition("Paused").is_some();
     if cluster.deleting && waits {
         findings.push(pending_deletion(cluster, &check_pods));
@@ -178,6 +182,7 @@ fn operator_findings(input: &ExplainInput, now: Timestamp) -> Vec<Finding> {
             link: None,
         });
     }
+
     findings
 }
 
@@ -195,6 +200,7 @@ fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
     } else {
         "the controllers that added these finalizers must remove them".to_owned()
     };
+
     Finding {
         what: "deletionTimestamp".to_owned(),
         reason: "DeletionWaits".to_owned(),
@@ -218,10 +224,12 @@ fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> V
     if !waits_for_others(cluster) {
         return Vec::new();
     }
+
     let restarts = |other: &&ObservedCluster| {
         let itself = (&other.namespace, &other.name) == (&cluster.namespace, &cluster.name);
         !itself && other.status.rollout.is_some() && !waits_for_others(other)
     };
+
     let finding = |other: &ObservedCluster| {
         let progress = other.condition("Progressing").or(other.condition("Ready"));
         Finding {
@@ -240,6 +248,7 @@ fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> V
             link: None,
         }
     };
+
     others.iter().filter(restarts).map(finding).collect()
 }
 
@@ -251,6 +260,7 @@ fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
     let mut findings = Vec::from_iter(lossy.map(|lossy| {
         finding_for_reason(LOSSY_FAILOVER_FIELD, faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))
     }));
+
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
         let mut own: Vec<Finding> = Vec::new();
         // The first part of an unready member's message is the reason why it is not ready.
@@ -267,6 +277,7 @@ fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
         }
         findings.append(&mut own);
     }
+
     findings
 }
 
@@ -295,6 +306,7 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
             _ => false,
         }
     };
+
     let order = [
         "SpecAccepted",
         "Paused",
@@ -310,6 +322,7 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         "ChangePending",
         "Progressing",
     ];
+
     let mut found: Vec<&Condition> =
         order.iter().filter_map(|kind| cluster.condition(kind)).filter(is_problem).collect();
     let ready = cluster.condition("Ready").filter(|ready| ready.status != "True");
@@ -317,12 +330,14 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         found.push(ready);
     }
     found.dedup_by(|later, earlier| later.reason == earlier.reason && later.message == earlier.message);
+
     // Omit a generic "not ready" condition if an object's finding gives the cause.
     let is_redundant = |condition: &&Condition| {
         let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume"];
         let only_members = only_members.contains(&condition.reason.as_str());
         only_members && causes.iter().any(|cause| cause.is_about(&condition.message))
     };
+
     let finding = |condition: &Condition| {
         let what = format!("{}={}", condition.kind, condition.status);
         finding_for_reason(&what, &condition.reason, &condition.message)
@@ -418,6 +433,7 @@ pub fn text(explanation: &Explanation) -> String {
             let _ = writeln!(out, "  more:  {link}");
         }
     }
+
     out
 }
 

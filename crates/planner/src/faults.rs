@@ -52,6 +52,7 @@ pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
             None if ADVISORY.contains(&reason) => None,
             None => Some(Waiting::blocked(UNKNOWN, format!("{pod}: {reason}: {text}"))),
         });
+
     worst_first(found.collect())
 }
 
@@ -86,6 +87,7 @@ pub fn of_status(status: &ClusterStatus) -> Vec<String> {
         "Degraded" => condition.status != "False",
         _ => false,
     });
+
     let mut lines: Vec<String> = bad.map(|bad| format!("{}: {}", bad.reason, bad.message)).collect();
     lines.extend(
         status.lossy_failover.iter().map(|lossy| format!("{POSSIBLE_LOSS}: {}", describe_loss(lossy))),

@@ -119,6 +119,7 @@ impl Kubernetes {
         let object = |name: &ObjectRef| self.objects.get(name).map(|it| (&it.uid, &it.resource_version));
         let pod = |name: &String| self.pods.get(name).map(|it| (&it.uid, &it.resource_version));
         let claim = |name: &String| self.claims.get(name).map(|it| (&it.uid, &it.resource_version));
+
         match action {
             Action::AddFinalizer => !self.cluster.deleting,
             Action::RemoveFinalizer | Action::RecordStatus(_) => !self.is_deleted(),
@@ -152,6 +153,7 @@ impl Kubernetes {
         if !self.preconditions_hold(action) {
             return StepResult::Conflict;
         }
+
         match action {
             Action::AddFinalizer => {
                 self.cluster.finalizers.insert(FINALIZER.to_owned());
@@ -212,6 +214,7 @@ impl Kubernetes {
                 }
             }
         }
+
         StepResult::Done
     }
 
@@ -219,8 +222,10 @@ impl Kubernetes {
     fn patch_claim(&mut self, name: &str, patch: &Value) {
         let version = self.next_id();
         let Some(claim) = self.claims.get_mut(name) else { return };
+
         merge(&mut claim.labels, &patch["metadata"]["labels"]);
         merge(&mut claim.annotations, &patch["metadata"]["annotations"]);
+
         let text = |path: &str| patch.pointer(path).and_then(Value::as_str).map(str::to_owned);
         if let Some(size) = text("/spec/resources/requests/storage") {
             (claim.requested, claim.capacity) = (size.clone(), Some(size));
@@ -228,6 +233,7 @@ impl Kubernetes {
         if let Some(class) = text("/spec/volumeAttributesClassName") {
             claim.attributes_class = Some(class);
         }
+
         claim.resource_version = version;
     }
 
@@ -271,13 +277,16 @@ impl Kubernetes {
         let mut json = written::merge(object, before.map(|before| &before.json), self.written.get(reference));
         let uid = before.map_or_else(|| format!("uid-{number}"), |before| before.uid.clone());
         let created = before.and_then(|before| before.created).unwrap_or(now);
+
         if reference.kind == Kind::Service {
             self.addresses.fill(&mut json, before.map(|before| &before.json), &reference.name, self.last_id);
         }
+
         json["metadata"]["uid"] = json!(uid);
         json["metadata"]["resourceVersion"] = json!(number);
         json["metadata"]["generation"] = json!(self.last_id);
         json["metadata"]["creationTimestamp"] = json!(created.to_string());
+
         self.written.insert(reference.clone(), written::shared(&object.json));
         self.objects.insert(reference.clone(), ObservedObject::read(json, &self.cluster));
     }
@@ -310,6 +319,7 @@ impl Kubernetes {
             pod.terminating = true;
             changes.changed = true;
         }
+
         for ordinal in 0..replicas {
             let name = format!("{}-{ordinal}", set.name);
             if self.pods.get(&name).is_none_or(|pod| !pod.ready) {
@@ -319,6 +329,7 @@ impl Kubernetes {
                 self.create_pod(name, json, changes);
             }
         }
+
         let pods = self.pods.keys().filter(|pod| belongs_to(pod, &set.name)).count();
         let status = json!({ "replicas": pods, "observedGeneration": json["metadata"]["generation"] });
         self.set_status(set, status, changes);

@@ -122,6 +122,7 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
     let mut labels = selector(cluster, part);
     // Label values cannot contain the `+` of `+build`.
     let version = version.replace('+', "_");
+
     let recommended = [
         ("app.kubernetes.io/name", "gantry"),
         (INSTANCE, cluster),

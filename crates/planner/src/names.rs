@@ -29,11 +29,13 @@ pub fn members(effective: &Effective) -> Vec<String> {
         let members = 0..effective.brokers.replicas_per_group;
         members.map(|ordinal| names.broker(group, ordinal)).collect::<Vec<_>>()
     });
+
     let controllers = 0..effective.controllers.as_ref().map_or(0, |controllers| controllers.replicas);
     let frontends = |role, count: Option<u32>| {
         let name = names.stateless(role);
         (0..count.unwrap_or(0)).map(move |ordinal| format!("{name}-{ordinal}"))
     };
+
     name_servers
         .chain(controllers.map(|ordinal| names.controller(ordinal)))
         .chain(brokers)

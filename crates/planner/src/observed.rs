@@ -202,6 +202,7 @@ impl ObservedCluster {
         if archive.is_some_and(|archive| archive.role != ArchiveRole::Primary) {
             return GroupMaster::Vacant;
         }
+
         match self.group(group).filter(|group| group.epoch.is_some()) {
             Some(group) => {
                 group.master.as_deref().and_then(ordinal_of).map_or(GroupMaster::Unknown, GroupMaster::Member)

@@ -70,10 +70,12 @@ mod window;
 pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan {
     let desired = Desired::new(validated, observed, now);
     let members = ObservedMembers::of(&desired);
+
     let mut outcome = decide(&desired, &members);
     let failure = observed.write_failure.as_ref().filter(|_| !outcome.steps.is_empty());
     outcome.waiting.extend(failure.map(|failure| Waiting::blocked(WRITE_FAILED, failure)));
     outcome.stuck = stalled::find(&desired, &members, &outcome.waiting);
+
     let status = status::status(&desired, &members, &outcome);
     outcome.waiting.extend(outcome.stuck.and_then(|cause| cause.waiting(&desired)));
     outcome.waiting.extend(faults::all(
@@ -81,6 +83,7 @@ pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan 
         &status.brokers.group_statuses,
         status.lossy_failover.as_ref(),
     ));
+
     Plan { steps: outcome.steps, waiting: outcome.waiting, status, rejected: !outcome.rejections.is_empty() }
 }
 
@@ -102,6 +105,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         ..Outcome::default()
     };
     outcome.mqtt_home = mqtt_home::recorded(desired, &outcome.records);
+
     if desired.is_terminating() {
         match delete::decide(desired, members) {
             Ok(steps) => outcome.steps = steps,
@@ -109,14 +113,17 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         }
         return outcome;
     }
+
     outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
     if desired.is_paused() {
         return outcome;
     }
+
     outcome.rejections = check(desired, members);
     if !outcome.rejections.is_empty() {
         return outcome;
     }
+
     if !observed.cluster.finalizers.contains(FINALIZER) {
         outcome.steps.push(Step::non_disruptive(
             Action::AddFinalizer,
@@ -124,10 +131,12 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         ));
         return outcome;
     }
+
     if let Some(predecessor) = predecessor_uid(desired, members) {
         adopt_volumes(desired, members, predecessor, &mut outcome);
         return outcome;
     }
+
     let recorded = outcome.records.clone();
     outcome.mqtt_home = mqtt_home::decide(desired, &recorded);
     decide_groups(desired, members, &mut outcome);
@@ -135,6 +144,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     let raft_before = std::mem::replace(&mut outcome.raft, raft);
     let archive = archive::decide_record(desired, outcome.records.groups.keys().copied());
     let archive_before = std::mem::replace(&mut outcome.archive, archive);
+
     let changes = [
         (outcome.records != recorded, "the list of broker groups"),
         (outcome.raft != raft_before, "the identity of the controllers"),
@@ -152,6 +162,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
             .push(Step { event, ..Step::non_disruptive(Action::RecordStatus(Box::new(status)), reason) });
         return outcome;
     }
+
     reconcile(desired, members, &mut outcome);
     outcome
 }
@@ -167,6 +178,7 @@ fn transition_event(before: &Records, after: &Records) -> Option<(&'static str, 
             .collect::<Vec<_>>()
             .join(", ")
     };
+
     [
         (GroupState::Removing, "DrainCompleted", "is being removed"),
         (
@@ -186,29 +198,35 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     let name_servers = restart_name_servers(desired, members, &views, outcome);
     let phase = controllers::plan_restarts(desired, members, name_servers, outcome);
     let decision = decide_rollout(desired, members, &views, &phase, outcome);
+
     let (topology, volumes) = decide_topology(desired, members, outcome, &decision);
     outcome.listed = topology.name_servers.listed;
     let built = resources::build(desired, &topology);
+
     let mut disruptions = controller_commands::requested(desired, members, outcome);
     outcome.waiting.extend(mqtt_home::wait(desired, outcome));
     outcome.waiting.extend(crate::archive::invalid_claims(desired, outcome.records.next));
+
     let with_volumes =
         || volumes.iter().filter_map(|(index, volumes)| Some((*index, members.groups.get(index)?, volumes)));
     for (_, group, volumes) in with_volumes() {
         recreate_unbound(group, volumes, outcome);
     }
+
     let access = access::decide(desired, &topology);
     outcome.steps.extend(access.steps);
     outcome.waiting.extend(access.waiting);
     ensure_children(desired, &built, outcome, &mut disruptions);
     admission::report(desired, built.iter().chain(&access.objects), outcome);
     delete_leftovers(desired, members, &built, outcome);
+
     for (index, group, volumes) in with_volumes() {
         grow(group, desired.names.group(index), volumes, outcome);
     }
     annotate_claims(desired, members, &volumes, outcome);
     update_common_metadata(desired, outcome);
     label_pods(desired, members, outcome);
+
     // Calls to members do not delay a disruptive step. Steps that depend on such a call wait for the members'
     // confirmation.
     let has_other_steps = !outcome.steps.is_empty();
@@ -220,6 +238,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     copy_metadata(desired, members, outcome);
     copy_exclusive_metadata(desired, outcome);
     report_unreachable(desired, members, outcome);
+
     disruptions.extend(remove_claims(desired, members, outcome));
     disruptions.extend(replace_lost(desired, members, outcome));
     disruptions.extend(controllers::remove_claim(desired, members));
@@ -230,6 +249,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
         PriorRestarts::Idle => restart(desired, members, &decision, outcome),
     });
     outcome.waiting.extend(decision.waiting);
+
     if !has_other_steps {
         outcome.steps.extend(disruptions.into_iter().take(1));
     }

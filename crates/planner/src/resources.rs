@@ -43,10 +43,12 @@ pub(crate) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     objects.extend(name_server_services::build(desired, topology));
     objects.extend(broker_services::build(desired, topology));
     objects.extend(certificates::build(desired, topology));
+
     objects.push(static_config::name_servers(desired));
     objects.push(client_config::build(desired, topology));
     objects.extend(network_policies::build(desired, topology));
     objects.extend(disruption_budgets::build(desired, topology));
+
     objects.push(name_servers::build(desired, topology));
     objects.extend(controllers::build(desired, topology));
     for (index, group) in &topology.groups {
@@ -54,6 +56,7 @@ pub(crate) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         objects.push(live_config::build(desired, topology, *index, group));
         objects.push(brokers::build(desired, *index, group));
     }
+
     objects.extend(stateless::build(desired, topology));
     objects.extend(monitors::build(desired));
     objects.extend(dashboards::build(desired));

@@ -32,11 +32,13 @@ pub(crate) mod stalled;
 pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
     let records = &outcome.records;
     let mut status = desired.observed.cluster.status.clone();
+
     if outcome.raft.identity.is_some() {
         let controllers = status.controllers.get_or_insert_default();
         (controllers.identity, controllers.initialized) =
             (outcome.raft.identity.clone(), outcome.raft.initialized);
     }
+
     status.archive = archive::status(desired, outcome);
     status.brokers.next_group_index = to_i32(records.next);
     status.brokers.mqtt_home_group = mqtt_home_group(desired, outcome);
@@ -50,6 +52,7 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
             group
         })
         .collect();
+
     status
 }
 
@@ -66,18 +69,21 @@ pub(crate) fn status(
         .iter()
         .map(|(index, record)| group(desired, observed_members.groups.get(index), *index, record, outcome))
         .collect();
+
     let set = observed_members.name_servers.replicas();
     let ready = observed_members.name_servers.ready().count();
     let lossy_failover = failover::lossy_failover(desired, outcome);
     let archive = archive::status(desired, outcome);
     let conditions =
         conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref(), archive.as_ref());
+
     let version = &desired.effective.version;
     let before = &observed.cluster.status;
     // A new cluster gets a version only after it has been ready once.
     let ran = before.version.is_some() || groups.iter().all(is_ready);
     let all_run = outcome.rollout.total > 0 && outcome.rollout.outdated == 0 && ran;
     let settled = all_run && outcome.rejections.is_empty() && !desired.is_paused();
+
     ClusterStatus {
         observed_generation: if is_observed(desired, outcome) {
             Some(observed.cluster.generation)
@@ -120,6 +126,7 @@ fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> Br
     let mut selector = desired.selector(Part::Brokers);
     selector.insert(ROLE.to_owned(), BrokerRole::Master.as_str().to_owned());
     let selector: Vec<String> = selector.into_iter().map(|(key, value)| format!("{key}={value}")).collect();
+
     let members = || groups.iter().flat_map(|group| &group.members);
     // The scale subresource shows the number of groups that remain after all drains.
     let staying =
@@ -220,19 +227,23 @@ fn group(
 ) -> GroupStatus {
     let empty_group = ObservedGroup::default();
     let observed = observed.unwrap_or(&empty_group);
+
     let mut status = empty(desired, index);
     status.drain = desired.observed.cluster.group(index).and_then(|group| group.drain.clone());
     apply_record(&mut status, record);
     if let (Some(drain), GroupState::Draining) = (&mut status.drain, record.state) {
         show_drain(desired, index, drain, outcome.drains.get(&index));
     }
+
     let present = observed.workload.replicas().max(observed.workload.highest());
     status.members = (0..present).map(|ordinal| member(desired, observed, index, ordinal)).collect();
     status.in_sync = (0..present).filter(|ordinal| in_sync(observed, *ordinal)).map(to_i32).collect();
+
     let master = observed.master().ordinal().and_then(|master| observed.workload.pods.get(&master));
     status.epoch =
         desired.is_controller_mode(index).then(|| i64::try_from(desired.epoch(index)).unwrap_or(i64::MAX));
     status.master = master.map(|pod| pod.name.clone());
+
     status
 }
 
@@ -264,6 +275,7 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         let address = crate::resources::addresses::of_broker(desired, group, ordinal, listener).ok()?;
         (address.host != crate::resources::addresses::POD_IP_PLACEHOLDER).then(|| address.to_string())
     });
+
     let node = observed.workload.pods.get(&ordinal).and_then(|pod| pod.node.as_ref());
     let nodes = desired.observed.nodes.known();
     let lost_node =
@@ -282,6 +294,7 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         }
         false => Some(why_not_ready(response, failure_reason)),
     };
+
     let warnings = response.into_iter().flat_map(|response| response.warnings.iter().cloned());
     let message = Vec::from_iter(not_ready.into_iter().chain(warnings)).join("; ");
     MemberStatus {
@@ -346,6 +359,7 @@ fn lost(observed_members: &ObservedMembers) -> Vec<String> {
         let claims = reported_lost.filter_map(|(ordinal, _)| group.claims.get(ordinal));
         claims.chain(group.claims.values().filter(|claim| claim.lost)).map(|claim| claim.name.clone())
     });
+
     let mut lost: Vec<String> = lost.collect();
     lost.sort();
     lost.dedup();

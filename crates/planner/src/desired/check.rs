@@ -45,6 +45,7 @@ fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> 
             || recorded.iter().any(|group| group.index == index)
             || u32::try_from(index).is_ok_and(|index| members.groups.contains_key(&index))
     };
+
     let unknown = desired.spec().brokers.remove.iter().filter(|index| !known(**index));
     unknown
         .map(|index| {
@@ -61,11 +62,13 @@ fn foreign_volumes(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting>
     if predecessor_uid(desired, members).is_some() {
         return Vec::new();
     }
+
     let adopted = desired.observed.cluster.annotations.get(ADOPT);
     let foreign = claims(members).filter_map(|claim| {
         let uid = claim.annotations.get(CLUSTER_UID)?;
         (*uid != desired.observed.cluster.uid && Some(uid) != adopted).then_some((claim, uid))
     });
+
     foreign
         .map(|(claim, uid)| {
             let text = format!(
@@ -94,6 +97,7 @@ pub(crate) fn predecessor_uid<'a>(desired: &Desired, members: &'a ObservedMember
         claims(members).filter_map(|claim| claim.annotations.get(CLUSTER_UID)).filter(|uid| *uid != own_uid);
     let sets = members.groups.values().filter_map(|group| group.workload.set);
     let mut creators: Vec<&str> = sets.filter_map(|set| volumes::template_owner(&set.object.json)).collect();
+
     // A restore creates StatefulSets one by one. A group whose StatefulSet is late would not be recorded.
     let is_late = |(index, group): (&u32, &ObservedGroup)| {
         group.workload.set.is_none()
@@ -102,12 +106,14 @@ pub(crate) fn predecessor_uid<'a>(desired: &Desired, members: &'a ObservedMember
     if members.groups.iter().any(is_late) {
         creators.clear();
     }
+
     if let Some(uid) = claims(members)
         .filter_map(|claim| claim.annotations.get(CLUSTER_UID))
         .find(|uid| *uid != own_uid && creators.contains(&uid.as_str()))
     {
         return Some(uid);
     }
+
     let uid = earlier.next()?;
     let stored = || members.groups.values().filter(|group| group.may_have_data());
     let replicas = desired.replicas_per_group();
@@ -115,6 +121,7 @@ pub(crate) fn predecessor_uid<'a>(desired: &Desired, members: &'a ObservedMember
         let master = group.claims.get(&0).is_some_and(|claim| !claim.unbound);
         master && group.claims.keys().all(|ordinal| *ordinal < replicas)
     };
+
     let same = is_new_cluster(desired, members)
         && earlier.all(|other| other == uid)
         && claims(members).all(|claim| !claim.deleting && !claim.lost)
@@ -155,6 +162,7 @@ fn broker_storage_conflict(desired: &Desired, members: &ObservedMembers) -> Opti
     if storage.kind == StorageType::EmptyDir {
         return None;
     }
+
     let wanted = VolumeTemplate::of(storage);
     members.groups.values().find_map(|group| {
         let current = volumes::current_template(&group.workload.set?.object.json)?;
@@ -178,6 +186,7 @@ fn controller_storage_conflict(desired: &Desired, members: &ObservedMembers) -> 
             all.may_have_data() && claims(members).next().is_some() && is_new_cluster(desired, members);
         return (is_adopting || all.workload.set.is_some()).then(|| Waiting::blocked("NameCollision", text));
     };
+
     let wanted = VolumeTemplate::of_controllers(&spec.storage);
     let current = volumes::current_template(&all.workload.set?.object.json)?;
     let (reason, text) =

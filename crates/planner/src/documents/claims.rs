@@ -68,6 +68,7 @@ impl Claims {
             Some(action) => rule.actions.iter().eq([action]),
             None => named_by(resource).is_some_and(|entity| self.is_owned_by(namespace, &entity)),
         };
+
         let mut removed = Vec::new();
         if std::mem::take(&mut user.is_super) {
             removed.push("type Super".to_owned());
@@ -79,6 +80,7 @@ impl Claims {
                 stays
             });
         }
+
         // The cluster's default policy may be Allow.
         let deny_all = Rule { allows: false, actions: ["All".to_owned()].into(), sources: BTreeSet::new() };
         user.acl.default.insert("*".to_owned(), deny_all);
@@ -132,6 +134,7 @@ pub(super) fn admit(input: &PlanInput) -> (Claims, Vec<Result<(), Rejection>>) {
             &document.name,
         )
     });
+
     let mut claims = input.claims.clone();
     let mut usage = limits::Usage::new(input, &input.claims.0);
     let mut managers = BTreeMap::new();
@@ -149,6 +152,7 @@ pub(super) fn admit(input: &PlanInput) -> (Claims, Vec<Result<(), Rejection>>) {
             managers.insert(entity, document);
         }
     }
+
     if input.unreachable_reason().is_none() {
         claims.0.retain(|entity, _| managers.contains_key(entity) || is_taken(input, entity));
     }
@@ -165,6 +169,7 @@ fn admit_one(
     let namespace = &document.namespace;
     let cluster = &input.cluster;
     let is_foreign = input.is_foreign(document);
+
     if is_foreign && !cluster.allowed.contains(namespace) {
         let why = format!(
             "spec.allowedNamespaces of cluster {}/{} does not select namespace {namespace}; labels other than \
@@ -173,12 +178,14 @@ fn admit_one(
         );
         return Err((Reason::NotAllowed, why));
     }
+
     if input.reachable_masters().any(|(_, tables)| tables.built_in.contains(&entity)) {
         return Err((
             Reason::NotAllowed,
             format!("{entity} belongs to the cluster itself; choose another name"),
         ));
     }
+
     if let Some(manager) = manager.filter(|_| document.is_managed()) {
         let why = format!(
             "{entity} is managed by {} {}; delete one of the two",
@@ -187,6 +194,7 @@ fn admit_one(
         );
         return Err((Reason::Conflict, why));
     }
+
     // Adoption would give the user this document's permissions while the other namespace still knows its password.
     if let Some(holder) =
         claims.0.get(&entity).filter(|_| !is_foreign && entity.kind == Kind::User && document.is_managed())
@@ -196,9 +204,11 @@ fn admit_one(
         );
         return Err((Reason::Conflict, why));
     }
+
     if !is_foreign || claims.is_owned_by(namespace, &entity) {
         return Ok(());
     }
+
     let is_shared = entity == Entity::new(Kind::Topic, MQTT_TOPIC);
     if document.deleting || is_shared || claims.0.contains_key(&entity) || is_taken(input, &entity) {
         let why = format!(
@@ -209,6 +219,7 @@ fn admit_one(
         );
         return Err((Reason::NotAllowed, why));
     }
+
     if let Some(problem) = &document.problem {
         return Err((Reason::Invalid, problem.clone()));
     }
@@ -237,6 +248,7 @@ fn would_inherit_messages(tables: &Tables, group: &str) -> bool {
         }
         _ => false,
     };
+
     [RETRY, DEAD_LETTERS].iter().any(|prefix| tables.topics.contains_key(&format!("{prefix}{group}")))
         || group.match_indices('_').any(|(index, _)| is_pair(index))
         || tables
@@ -262,5 +274,6 @@ pub(super) fn revoke(input: &PlanInput, claims: &Claims, planned: &[Call]) -> Ve
             }
         }
     }
+
     calls
 }

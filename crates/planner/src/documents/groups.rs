@@ -9,6 +9,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &GroupSpec) {
     if comparison.document.deleting {
         return comparison.delete();
     }
+
     let desired = Group {
         orderly: spec.consume_mode == ConsumeMode::Orderly,
         broadcast: spec.broadcast,
@@ -16,6 +17,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &GroupSpec) {
         max_retries: spec.retry.max_times,
         exponential: spec.retry.policy == RetryPolicy::Exponential,
     };
+
     for (master, tables) in
         comparison.input.reachable_masters().filter(|(master, _)| master.state != GroupState::Joining)
     {

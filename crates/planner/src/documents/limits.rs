@@ -25,6 +25,7 @@ impl<'a> Usage<'a> {
                 .or_default()
                 .insert(entity.clone(), queues.map_or(0, i64::from));
         }
+
         Usage { input, by_namespace }
     }
 
@@ -39,17 +40,20 @@ impl<'a> Usage<'a> {
         {
             return Ok(());
         }
+
         let limits = &input.cluster.namespace_limits;
         let (field, max, queues) = match &document.spec {
             Spec::Topic(topic) => ("topics", limits.topics, i64::from(topic.read_queues)),
             Spec::Group(_) => ("groups", limits.groups, 0),
             Spec::User(_) => ("users", limits.users, 0),
         };
+
         let owned = self.by_namespace.entry(&document.namespace).or_default();
         if let Some(max) = max.filter(|_| !owned.contains_key(&entity)) {
             let count = owned.keys().filter(|other| other.kind == entity.kind).count();
             check(document, field, count as i64 + 1, max)?;
         }
+
         let added = (queues - owned.get(&entity).copied().unwrap_or(0)).max(0);
         // A ready topic only appears to grow, while its masters are unreachable.
         if let Some(max) = limits.queues.filter(|_| added > 0 && Reason::of(document).is_none()) {
@@ -58,6 +62,7 @@ impl<'a> Usage<'a> {
             }
             check(document, "queues", owned.values().sum::<i64>() + added, max)?;
         }
+
         *owned.entry(entity).or_default() += added;
         Ok(())
     }

@@ -192,6 +192,7 @@ impl PlanInput {
                 }
             }
         }
+
         queries
     }
 

@@ -94,6 +94,7 @@ impl Outcome {
             status.drift.clear();
             status.draining_since = None;
         }
+
         let message = "the brokers match this custom resource".to_owned();
         Outcome {
             reason: Reason::InSync,
@@ -135,6 +136,7 @@ impl Outcome {
         if self.keeps_status {
             return document.status.clone();
         }
+
         let condition_status = match self.reason {
             reason if reason.is_ready() => "True",
             Reason::ClusterNotReady => "Unknown",
@@ -150,6 +152,7 @@ impl Outcome {
                 .map_or_else(|| format!("{now:.0}"), |before| before.last_transition_time.clone()),
             observed_generation: Some(document.generation),
         };
+
         let status = match self.reason {
             Reason::Failed => Status { draining_since: None, ..Outcome::new(document).status },
             _ => self.status.clone(),

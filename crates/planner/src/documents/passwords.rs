@@ -39,10 +39,12 @@ pub(super) fn decide(
     if !document.is_managed() {
         return None;
     }
+
     let given = spec.secret_ref.as_ref().map(|secret| given(comparison, secret)).transpose();
     let given = given.map_err(|why| comparison.outcome.set_reason(Reason::Blocked, why)).ok()?;
     let secret =
         own_secret(comparison).map_err(|why| comparison.outcome.set_reason(Reason::Conflict, why)).ok()?;
+
     let overlap = parse_duration(&spec.overlap).unwrap_or_default();
     let generate = spec.generate.clone().unwrap_or_default();
     let every = generate.rotate_every.as_deref().and_then(parse_duration);
@@ -63,20 +65,24 @@ pub(super) fn decide(
         }
         None => known.as_ref()?.current.clone(),
     };
+
     let mut history = match known {
         Some(known) if known.current == current => known,
         known => History { current, previous: known.map(|known| known.current), rotated_at: now },
     };
     let age = age(history.rotated_at, now);
     history.previous.take_if(|_| age >= overlap);
+
     if let Some(left) = every.and_then(|every| every.checked_sub(age)) {
         comparison.outcome.requeue_after =
             comparison.outcome.requeue_after.min(left.max(Duration::from_secs(1)));
     }
+
     let desired = credentials(comparison, &history, rotated_for);
     comparison.outcome.status.secret_name = Some(document.credentials_secret());
     comparison.outcome.status.last_rotation = Some(history.rotated_at.to_string());
     comparison.outcome.secret = (secret != Some(&desired)).then_some(SecretChange::Write(desired));
+
     let until_ms = history.rotated_at.as_millisecond().saturating_add(millis(overlap));
     Some(Password {
         current: history.current,
@@ -94,6 +100,7 @@ fn given(comparison: &Comparison<'_>, SecretKeyRef { name, key }: &SecretKeyRef)
     let secret = secret.ok_or_else(|| {
         format!("Secret {name} does not exist; create it in the namespace of this custom resource")
     })?;
+
     // A Secret created from a file includes the file's trailing newline.
     let password = secret
         .get(key)
@@ -110,6 +117,7 @@ fn own_secret<'a>(comparison: &Comparison<'a>) -> Result<Option<&'a SecretData>,
         secret.get(WRITTEN_FOR) == Some(&cluster(comparison))
             && secret.get(USERNAME) == Some(&comparison.entity.name)
     };
+
     match comparison.input.secret(comparison.document, &name) {
         Some(secret) if !is_owned(secret) => Err(format!(
             "Secret {name} exists and was not written for this user; delete it, or rename the custom resource"
@@ -138,6 +146,7 @@ fn adopted(comparison: &Comparison<'_>, overlap: Duration) -> Option<History> {
         .reachable_masters()
         .filter_map(|(_, tables)| tables.users.get(&comparison.entity.name));
     let observed = all.find(|user| !user.password.current.is_empty())?;
+
     let (previous, until_ms) = observed.password.previous.clone().unzip();
     let rotated_at =
         until_ms.and_then(|until| Timestamp::from_millisecond(until.saturating_sub(millis(overlap))).ok());
@@ -156,6 +165,7 @@ fn credentials(comparison: &Comparison<'_>, history: &History, rotated_for: Opti
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), value?.replace('\\', "\\\\"))))
         .collect();
+
     let own = [
         (USERNAME, Some(comparison.entity.name.clone())),
         (PASSWORD, Some(history.current.clone())),

@@ -15,6 +15,7 @@ pub(super) fn decide(
     let Comparison { input, document, outcome, .. } = comparison;
     let mut quotas = spec.quotas.as_ref().map(Quotas::values).unwrap_or_default();
     let removed = if input.is_foreign(document) { confine(&input.cluster, &mut quotas) } else { Vec::new() };
+
     if outcome.reason.is_ready() {
         if !removed.is_empty() {
             let why = format!(
@@ -27,6 +28,7 @@ pub(super) fn decide(
             outcome.set_reason(Reason::Blocked, why);
         }
     }
+
     // The broker would discard them, so every reconcile would write them again.
     if tables.quota_support == QuotaSupport::Unsupported {
         quotas.clear();

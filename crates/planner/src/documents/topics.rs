@@ -27,6 +27,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         );
         return comparison.outcome.set_reason(Reason::Conflict, why);
     }
+
     if comparison.document.deleting {
         return delete(comparison, spec);
     }
@@ -34,6 +35,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         let why = "spec.placement selects no broker group that is active; select an active one";
         return comparison.outcome.set_reason(Reason::Blocked, why.to_owned());
     }
+
     let shrinks = may_shrink(comparison, spec);
     comparison.outcome.status.groups.clear();
     // Skip joining groups: they copy the topics of the other groups and wait until the copies match.
@@ -45,6 +47,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         if observed.is_none() && !(placed && master.state == GroupState::Active) {
             continue;
         }
+
         let untyped = spec.message_type == MessageType::Normal
             && observed.is_some_and(|observed| observed.message_type.is_none());
         let desired = Topic {
@@ -59,6 +62,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
                 .and_then(parse_duration_with_days)
                 .map(|period| period.as_secs() / 3_600),
         };
+
         let reported = if comparison.document.is_managed() { Some(&desired) } else { observed };
         comparison.outcome.status.groups.extend(reported.map(|topic| Queues {
             index: master.index.into(),
@@ -106,18 +110,21 @@ fn may_shrink(comparison: &mut Comparison<'_>, spec: &TopicSpec) -> bool {
         .filter_map(|(_, tables)| tables.topics.get(&comparison.entity.name))
         .collect();
     let recorded = comparison.outcome.status.draining_since.take().and_then(|since| since.parse().ok());
+
     if spec.force
         || !comparison.document.is_managed()
         || observed.iter().all(|topic| queues(topic) <= retained)
     {
         return true;
     }
+
     let has_surplus_write_queues = observed.iter().any(|topic| topic.write_queues > retained);
     let since = recorded.filter(|_| !has_surplus_write_queues).unwrap_or(comparison.now);
     let arrival_delay_elapsed = age(since, comparison.now) >= MAX_ARRIVAL_DELAY;
     if arrival_delay_elapsed && backlog_reason(comparison, retained).is_none() {
         return true;
     }
+
     comparison.outcome.status.draining_since = Some(format!("{since:.0}"));
     let waits_for = if arrival_delay_elapsed {
         "consumers have read them".to_owned()
@@ -158,6 +165,7 @@ fn backlog_reason(comparison: &Comparison<'_>, first: i32) -> Option<String> {
             None => return Some(format!("the backlog on {} is unknown", master.name)),
         }
     }
+
     let consumer_groups: BTreeSet<&String> =
         backlogs.iter().flat_map(|backlog| backlog.offsets.keys()).collect();
     for backlog in backlogs {
@@ -174,5 +182,6 @@ fn backlog_reason(comparison: &Comparison<'_>, first: i32) -> Option<String> {
             }
         }
     }
+
     comparison.input.unreachable_reason()
 }

@@ -20,6 +20,7 @@ pub(super) fn compare(
         passwords::delete_secret(comparison);
         return comparison.delete();
     }
+
     let password = passwords::decide(comparison, &spec.password, generate_password);
     for (master, tables) in input.reachable_masters() {
         let observed = tables.users.get(&comparison.entity.name);
@@ -27,6 +28,7 @@ pub(super) fn compare(
             comparison.differences.push(format!("{}: missing", master.name));
             continue;
         };
+
         let mut desired = User {
             is_super: spec.kind == UserType::Super,
             enabled: spec.state == UserState::Enabled,
@@ -39,6 +41,7 @@ pub(super) fn compare(
         } else {
             Vec::new()
         };
+
         if !removed.is_empty() {
             let why = format!(
                 "not granted: {}; a user of namespace {} gets only that namespace's topics and consumer \
@@ -49,10 +52,12 @@ pub(super) fn compare(
             );
             comparison.outcome.set_reason(Reason::NotAllowed, why);
         }
+
         let differences =
             observed.map_or_else(missing, |observed| differences(observed, &desired, comparison.now));
         comparison.plan_update(master, differences, Change::User(desired));
     }
+
     // A password rotation is not drift.
     if comparison.outcome.status.last_rotation != document.status.last_rotation {
         comparison.differences.clear();
@@ -81,6 +86,7 @@ fn differences(observed: &User, desired: &User, now: Timestamp) -> Vec<String> {
         |user: &User| user.password.previous.clone().filter(|(_, until_ms)| *until_ms > now.as_millisecond());
     let same_password =
         observed.password.current == desired.password.current && previous(observed) == previous(desired);
+
     let mut resources = BTreeSet::new();
     for (one, other) in
         [(&observed.acl.custom, &desired.acl.custom), (&observed.acl.default, &desired.acl.default)]
@@ -89,6 +95,7 @@ fn differences(observed: &User, desired: &User, now: Timestamp) -> Vec<String> {
             one.keys().chain(other.keys()).filter(|resource| one.get(*resource) != other.get(*resource)),
         );
     }
+
     let fields = [
         difference("super user", observed.is_super, desired.is_super),
         difference("enabled", observed.enabled, desired.enabled),

@@ -13,6 +13,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
     let new_spec = &after.cluster().spec;
     let old = old_spec.archive.as_ref();
     let new = new_spec.archive.as_ref();
+
     let mut found = Vec::from_iter(new.and_then(|new| stops_writes(old, new)));
     found.extend(
         new.and_then(Archive::max_lag)
@@ -24,6 +25,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
                 )
             }),
     );
+
     let Some(old) = old else { return found };
     let local = format_duration(manifest::resolve(after).brokers.file_reserved_time);
     let Some(new) = new else {
@@ -34,6 +36,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
         ));
         return found;
     };
+
     if !old.location.is_same(&new.location) {
         found.push(format!(
             "spec.archive names another location: unless it has a copy of the archive, consumers cannot read messages \
@@ -42,6 +45,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
     } else if old.location.encryption.is_some() != new.location.encryption.is_some() {
         found.push("spec.archive.encryption cannot be added to or removed from an existing archive: archiving stops until it has a new url".to_owned());
     }
+
     let old_retention = retention(before, old);
     let new_retention = retention(after, new);
     if new_retention < old_retention {
@@ -57,6 +61,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
             old.window, new.window
         ));
     }
+
     if new_spec.brokers.groups < old_spec.brokers.groups {
         found.push(
             "spec.brokers.groups is lowered: the archived messages of a removed broker group can be restored, but not \
@@ -64,6 +69,7 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
                 .to_owned(),
         );
     }
+
     found
 }
 

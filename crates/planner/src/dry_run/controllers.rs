@@ -37,6 +37,7 @@ impl Controllers {
                 groups: response.groups.clone(),
             };
         }
+
         let status = &observed.cluster.status;
         let groups = status.brokers.group_statuses.iter().filter_map(|group| {
             let election = ObservedElection {
@@ -47,6 +48,7 @@ impl Controllers {
             };
             Some((group.name.clone(), election))
         });
+
         let known = status.controllers.clone().unwrap_or_default();
         Controllers {
             identity: known.identity.filter(|_| known.initialized),
@@ -66,6 +68,7 @@ impl Controllers {
         let Some(settings) = live.and_then(|live| live_config::read(&live.json, &names.controller(0))) else {
             return BTreeMap::new();
         };
+
         let running: Vec<&String> =
             running(kubernetes, COMPONENT, Part::Controllers.component()).map(|pod| &pod.name).collect();
         let listed = settings.get("controllerPeers").into_iter().flat_map(|list| list.split(';'));
@@ -73,6 +76,7 @@ impl Controllers {
             |pod: String| (pod.clone(), ObservedPeer { voter: true, caught_up: running.contains(&&pod) });
         let peers: BTreeMap<_, _> =
             (0..).zip(listed).map(|(ordinal, _)| peer(names.controller(ordinal))).collect();
+
         let voters: Vec<&String> = peers.keys().filter(|pod| running.contains(pod)).collect();
         let leader =
             self.leader.as_ref().filter(|leader| voters.contains(leader)).or(voters.first().copied());
@@ -80,6 +84,7 @@ impl Controllers {
         if self.leader.is_some() {
             self.elect(kubernetes, members);
         }
+
         let response = |pod: &String| ObservedController {
             node_id: pod.clone(),
             identity: self.identity.clone(),
@@ -111,6 +116,7 @@ impl Controllers {
                 }
             }
         }
+
         for election in self.groups.values_mut() {
             if election.master.is_none_or(|master| !election.alive.contains(&master)) {
                 let is_candidate = |member: &u32| {

@@ -17,6 +17,7 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
             warn("without access control; set spec.acl.enabled, with enforcement: Enforce");
         }
     };
+
     for listener in &spec.listeners {
         if !matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService) {
             check(format!("listener {} ({:?})", listener.name, listener.kind), &listener.name);
@@ -27,6 +28,7 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
             check(format!("the {name} ({:?})", frontend.service.kind), INTERNAL);
         }
     }
+
     if let Some(host) = spec.console.hosts.first().filter(|_| spec.console.enabled) {
         // The manifest does not show whether the Ingress has TLS, so this is only a reminder.
         warnings.push(format!("the console serves plain HTTP: the Ingress for {host} must terminate TLS"));
@@ -37,6 +39,7 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
             ));
         }
     }
+
     warnings
 }
 

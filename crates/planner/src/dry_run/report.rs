@@ -94,6 +94,7 @@ impl Report {
         let mut refused: Vec<String> =
             not_accepted(&dry_run.after.cluster).into_iter().chain(refused).collect();
         refused.dedup();
+
         Report {
             cluster: initial.cluster.name.clone(),
             refused,
@@ -150,6 +151,7 @@ fn restarts(initial: &Observed, dry_run: &DryRun) -> Vec<Restart> {
         }
         _ => None,
     };
+
     executed_steps(dry_run).filter_map(restart).collect()
 }
 
@@ -175,6 +177,7 @@ fn write_pause(pause: &Pause, status: &ClusterStatus) -> WritePause {
         }
         (None, false, _) => format!("broker group {group} accepts no messages any more"),
     };
+
     if status.gateway.is_some() && mqtt::home(status).is_some_and(|home| home.index.unsigned_abs() == *group)
     {
         why.push_str("; MQTT clients wait for this broker group");
@@ -187,6 +190,7 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
     let mut lines = Vec::new();
     let mut states = states(&initial.cluster.status);
     let new = states.is_empty();
+
     for step in executed_steps(dry_run) {
         match &step.action {
             Action::RecordStatus(status) => {
@@ -243,6 +247,7 @@ fn steps(initial: &Observed, dry_run: &DryRun) -> Vec<String> {
             _ => {}
         }
     }
+
     lines.dedup();
     lines.extend(retained_pvcs(initial, dry_run));
     lines
@@ -285,10 +290,12 @@ fn describe_pvc_patch(initial: &Observed, claim: &str, patch: &serde_json::Value
             format!("volume claim {claim} grows from {} to {size}", before.requested)
         });
     }
+
     if let Some(class) = patch.pointer("/spec/volumeAttributesClassName").and_then(serde_json::Value::as_str)
     {
         return Some(format!("volume claim {claim} gets the attributes class {class}"));
     }
+
     let adopted = patch["metadata"]["annotations"].get(CLUSTER_UID).is_some();
     adopted.then(|| format!("volume claim {claim} and its messages are adopted by this cluster"))
 }
@@ -335,6 +342,7 @@ fn describe_transitions(
             (_, GroupState::Removing) => format!("broker group {group} is being removed"),
         });
     }
+
     lines.extend(
         before
             .keys()
@@ -352,6 +360,7 @@ fn waits(dry_run: &DryRun) -> Vec<Wait> {
     });
     let blocked = recorded.clone().filter(|waiting| waiting.blocked);
     let window = recorded.filter(|waiting| waiting.message.contains("spec.brokers.rollout.window"));
+
     let mut waits: Vec<Wait> = Vec::new();
     for waiting in blocked.chain(window).chain(&dry_run.waiting) {
         let wait = Wait { reason: waiting.reason.to_owned(), message: waiting.message.clone() };

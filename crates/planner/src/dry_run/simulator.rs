@@ -62,10 +62,12 @@ impl Simulator {
             Some((format!("{DATA}-{pod}"), response.known()?.store_id.clone()?))
         });
         let stores = recorded.chain(reported).collect();
+
         let is_stuck = |pod: &&ObservedPod| {
             !pod.ready && (pod.failure_reason.is_some() || start_timed_out(pod.ready_since, now))
         };
         let stuck = observed.pods.iter().filter(is_stuck).map(|pod| pod.uid.clone()).collect();
+
         let controllers = Controllers::new(&observed);
         let is_standby = observed
             .cluster
@@ -73,10 +75,12 @@ impl Simulator {
             .archive
             .as_ref()
             .is_some_and(|archive| archive.role == ArchiveRole::Standby);
+
         let mut kubernetes = Kubernetes::new(take(&mut observed.cluster), STORAGE_CLASS, Addresses::ByName);
         kubernetes.objects = take(&mut observed.objects);
         kubernetes.pods = observed.pods.drain(..).map(|pod| (pod.name.clone(), pod)).collect();
         kubernetes.claims = observed.claims.drain(..).map(|claim| (claim.name.clone(), claim)).collect();
+
         // Each tick computes these two fields.
         let external = Observed { controllers: BTreeMap::new(), mounted: BTreeMap::new(), ..observed };
         let mut simulator = Simulator {
@@ -113,6 +117,7 @@ impl Simulator {
         let unobserved = self.kubernetes.pods.values().filter(unobserved);
         let unobserved: Vec<(String, u32)> =
             unobserved.filter_map(|pod| Some((pod.name.clone(), group_label(&pod.labels)?))).collect();
+
         for (pod, group) in unobserved {
             let member = self.member(&pod, group);
             self.external.members.insert(pod, Observation::Known(member));
@@ -131,18 +136,22 @@ impl Simulator {
             self.placements.insert(pod.name.clone(), (pod.node.clone(), pod.host_ip.clone()));
         }
         self.remove_terminating_pods();
+
         let starts = |pod: &&ObservedPod| self.starting.contains(&pod.uid);
         let ready = self.kubernetes.pods.values().filter(starts).map(|pod| pod.name.clone());
         for pod in ready.collect::<Vec<_>>() {
             self.become_ready(&pod);
         }
+
         self.run_workload_controllers();
         let pods = &self.kubernetes.pods;
         self.external.members.retain(|pod, _| pods.contains_key(pod));
         let starting = pods.values().filter(|pod| !pod.ready && !self.stuck.contains(&pod.uid));
         self.starting = starting.map(|pod| pod.uid.clone()).collect();
+
         self.run_controllers();
         self.update_volumes();
+
         for group in &self.kubernetes.cluster.status.brokers.group_statuses {
             let Ok(index) = u32::try_from(group.index) else { continue };
             if group.state == GroupState::Joining {
@@ -167,6 +176,7 @@ impl Simulator {
     fn run_controllers(&mut self) {
         self.external.controllers =
             self.controllers.run(&self.kubernetes, &self.names, &self.external.members);
+
         for pod in self.kubernetes.pods.values() {
             let election = group_label(&pod.labels).and_then(|group| self.election(group));
             let Some(role) =
@@ -223,6 +233,7 @@ impl Simulator {
                 self.stuck.remove(&pod.uid);
             }
         }
+
         for name in &changes.pods {
             if !self.kubernetes.claims.contains_key(&format!("{DATA}-{name}")) {
                 self.stores.remove(&format!("{DATA}-{name}"));
@@ -232,6 +243,7 @@ impl Simulator {
                 (pod.node, pod.host_ip) = placement;
             }
         }
+
         // Surplus pods terminate immediately.
         if self.remove_terminating_pods() {
             self.kubernetes.run_workload_controllers();
@@ -260,6 +272,7 @@ impl Simulator {
             let store = format!("store-{}", self.kubernetes.next_id());
             self.stores.insert(claim.clone(), store);
         }
+
         let ordinal = ordinal_of(pod).unwrap_or(0);
         let mut member = ObservedBroker {
             version: self.version.clone(),
@@ -273,6 +286,7 @@ impl Simulator {
             permission: READ_WRITE,
             ..ObservedBroker::default()
         };
+
         let settings = ObjectRef::new(Kind::ConfigMap, self.names.live_config(group));
         let mounted = self.kubernetes.objects.get(&settings);
         if let Some(settings) = mounted.and_then(|mounted| live_config::read(&mounted.json, pod)) {
@@ -358,6 +372,7 @@ fn apply_settings(member: &mut ObservedBroker, settings: &BTreeMap<String, Strin
     member.config_revision = live_config::revision_of(settings).unwrap_or(0);
     let permission = settings.get("brokerPermission").and_then(|text| text.parse().ok());
     member.permission = permission.unwrap_or(READ_WRITE);
+
     let standby = ObservedArchive {
         role: ArchiveRole::Standby,
         reason: Some(ArchiveReason::Standby),

@@ -17,9 +17,11 @@ pub fn findings(input: &ExplainInput) -> Vec<Finding> {
     let lost: BTreeSet<&str> = input.pods.iter().filter(|pod| is_cut_off(pod)).filter_map(node_of).collect();
     let pods = input.pods.iter().filter(|pod| node_of(pod).is_none_or(|node| !lost.contains(node)));
     let pods = pods.filter_map(|pod| pod_finding(pod, input));
+
     // A pod that waits for an unbound PVC adds nothing to the PVC's finding.
     let is_redundant = |pod: &Finding| !claims.is_empty() && pod.message.contains("unbound immediate");
     let others: Vec<Finding> = sets.chain(pods).filter(|finding| !is_redundant(finding)).collect();
+
     let mut findings: Vec<Finding> = Vec::new();
     for finding in claims.into_iter().chain(others) {
         match findings.iter_mut().find(|known| has_same_cause(known, &finding)) {
@@ -27,6 +29,7 @@ pub fn findings(input: &ExplainInput) -> Vec<Finding> {
             None => findings.push(finding),
         }
     }
+
     findings.sort_by_key(|finding| WAITING.contains(&finding.reason.as_str()));
     lost.into_iter().map(|node| node_finding(node, input)).chain(findings).collect()
 }
@@ -52,6 +55,7 @@ fn node_finding(node: &str, input: &ExplainInput) -> Finding {
     let pods: Vec<&str> = pods.filter_map(|pod| pod.metadata.name.as_deref()).collect();
     let plural = if pods.len() == 1 { "" } else { "s" };
     let message = format!("{node} is NotReady, with {} pod{plural}: {}", pods.len(), pods.join(", "));
+
     let action = format!(
         "bring the node back (kubectl describe node {node}). If it will not return, make sure that it is off, and run \
          kubectl delete node {node}: pods whose volumes can move then start elsewhere. For pods on local volumes, see \
@@ -120,6 +124,7 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     if conditions().any(|condition| condition.type_ == "Ready" && condition.status == "True") {
         return None;
     }
+
     let container = status.and_then(|status| status.container_statuses.as_ref()?.first());
     let unschedulable =
         conditions().find(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
@@ -133,6 +138,7 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     } else {
         ("NotReady".to_owned(), member_message(input, name).unwrap_or_else(|| "it is not ready".to_owned()))
     };
+
     let action = match POD_ACTIONS.iter().find(|(known, _)| *known == reason) {
         Some(_) if reason == "Unschedulable" && message.contains("were unschedulable") => CORDONED,
         Some((_, action)) => action,
@@ -158,6 +164,7 @@ fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
         let reported = ended.message.as_deref().map(|text| format!(": {}", text.trim())).unwrap_or_default();
         Some((reason, format!("it ended with status {}{reported}", ended.exit_code)))
     };
+
     let last = ended(container.last_state.as_ref());
     let waiting = container.state.as_ref().and_then(|state| state.waiting.as_ref());
     let (reason, message) = match waiting {
@@ -167,6 +174,7 @@ fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
         }
         None => ended(container.state.as_ref())?,
     };
+
     match last {
         // `OOMKilled` is more useful than the back-off that follows it.
         Some((why, text)) if why == "OOMKilled" => Some((why, text)),
@@ -188,6 +196,7 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
     let of_controller = component.is_some_and(|component| component == Part::Controllers.component());
     let field =
         format!("`{}.storage.storageClassName`", if of_controller { "controllers" } else { "brokers" });
+
     let name = claim.metadata.name.as_deref()?;
     let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or("Pending");
     let class = claim.spec.as_ref().and_then(|spec| spec.storage_class_name.as_deref());
@@ -195,6 +204,7 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
         .and_then(|class| input.classes?.iter().find(|known| known.metadata.name.as_deref() == Some(class)));
     let kind = "PersistentVolumeClaim";
     let warning = warning(input.events, kind, name);
+
     let (reason, message, action) = match (phase, class, input.classes) {
         ("Bound", ..) => return None,
         ("Lost", ..) if of_controller => (
@@ -234,6 +244,7 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
             ),
         ),
     };
+
     Some(object_finding(kind, name, reason, with_warning(&message, warning), action))
 }
 
@@ -279,10 +290,12 @@ fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
     if existing >= wanted {
         return None;
     }
+
     let missing = format!("{existing} of {wanted} pods exist");
     let rejection = warning(events, "StatefulSet", name);
     // Drop the prefix, which only repeats the pod's name.
     let rejection = rejection.map(|text| text.rsplit_once(" is forbidden: ").map_or(text, |(_, why)| why));
+
     let matched = rejection.and_then(|text| POD_REJECTIONS.iter().find(|(word, ..)| text.contains(word)));
     let (reason, action) = match matched {
         Some((_, reason, action)) => (*reason, *action),
@@ -291,6 +304,7 @@ fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
             "wait; if this persists, kubectl describe statefulset shows why its pods are not created",
         ),
     };
+
     let message = rejection.map_or_else(|| missing.clone(), |why| format!("{missing}: {why}"));
     Some(object_finding("StatefulSet", name, reason, message, action.to_owned()))
 }
@@ -307,6 +321,7 @@ fn warning<'a>(events: &'a [Event], kind: &str, name: &str) -> Option<&'a str> {
         let last = event.last_timestamp.as_ref().map(|time| time.0);
         last.or(event.event_time.as_ref().map(|time| time.0))
     };
+
     events.iter().filter(about).max_by_key(time).and_then(|event| event.message.as_deref()).map(str::trim)
 }
 

@@ -25,6 +25,7 @@ pub enum Addresses {
 pub(super) fn merge(object: &Object, before: Option<&Value>, owned: Option<&Value>) -> Value {
     let mut json = object.json.clone();
     let Some(before) = before else { return json };
+
     for path in SHARED {
         let Some(entries) = before.pointer(path).and_then(Value::as_object) else { continue };
         // Updates do not carry a Secret's existing data, so it is always retained.
@@ -38,6 +39,7 @@ pub(super) fn merge(object: &Object, before: Option<&Value>, owned: Option<&Valu
             }
         }
     }
+
     for field in object.reference.kind.immutable_spec() {
         if let Some(value) = before["spec"].get(field) {
             json["spec"][field] = value.clone();
@@ -46,6 +48,7 @@ pub(super) fn merge(object: &Object, before: Option<&Value>, owned: Option<&Valu
     if let Some(status) = before.get("status").filter(|status| !status.is_null()) {
         json["status"] = status.clone();
     }
+
     json
 }
 
@@ -70,6 +73,7 @@ impl Addresses {
             Addresses::New => number,
             _ => name.bytes().fold(7, |sum, byte| (sum * 31 + u64::from(byte)) % 60_000),
         };
+
         if json["spec"]["clusterIP"].is_null() {
             let new = match self {
                 Addresses::Fixed(address) => json!(address),
@@ -77,15 +81,18 @@ impl Addresses {
             };
             json["spec"]["clusterIP"] = previous("/spec/clusterIP").unwrap_or(new);
         }
+
         let kind = json["spec"]["type"].as_str().unwrap_or_default().to_owned();
         if !["NodePort", "LoadBalancer"].contains(&kind.as_str()) {
             return;
         }
+
         let ports = json["spec"]["ports"].as_array_mut().into_iter().flatten();
         for (index, port) in (0_u64..).zip(ports).filter(|(_, port)| port["nodePort"].is_null()) {
             let new = || json!(30_000 + (number + index) % 2_000);
             port["nodePort"] = previous(&format!("/spec/ports/{index}/nodePort")).unwrap_or_else(new);
         }
+
         let is_provisioned = json.pointer("/status/loadBalancer/ingress/0").is_some();
         if kind == "LoadBalancer" && *self == Addresses::ByName && !is_provisioned {
             json["status"]["loadBalancer"]["ingress"] =

@@ -106,6 +106,7 @@ impl<'a> Desired<'a> {
         if !self.uses_archive() {
             return ArchiveRole::Primary;
         }
+
         let responses = || self.responses_of(group).map(|(_, response)| response);
         let has = |role| responses().any(|response| response.archive_role() == role);
         let serving =
@@ -114,6 +115,7 @@ impl<'a> Desired<'a> {
         // An empty replica of a serving broker group restores too. Only the first replica restores a copy, and the
         // others wait for it.
         let has_served = recorded.is_some_and(|recorded| recorded.served);
+
         if serving().any(|response| response.ready) {
             ArchiveRole::Primary
         } else if has(ArchiveRole::Standby) {

@@ -66,6 +66,7 @@ impl ObservedDeployment<'_> {
         if ready >= needed {
             return None;
         }
+
         let failure = self
             .pods
             .iter()
@@ -75,6 +76,7 @@ impl ObservedDeployment<'_> {
             (0, Stateless::Gateway) => "NoGateway",
             _ => "MemberNotReady",
         };
+
         Some((
             reason,
             format!(

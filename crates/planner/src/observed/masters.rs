@@ -33,6 +33,7 @@ impl<'a> Desired<'a> {
             .controllers
             .iter()
             .filter_map(|(pod, response)| Some((ordinal_of(pod)?, response.known()?)));
+
         responses.filter(|(_, response)| response.is_leader).max_by_key(|(_, response)| {
             let elections = response.groups.values().map(|group| group.epoch).fold(0, u64::saturating_add);
             (response.identity.as_ref() == recorded, elections)
@@ -50,6 +51,7 @@ impl<'a> Desired<'a> {
         if self.effective.controllers.is_none() {
             return false;
         }
+
         let set = child(self, Kind::StatefulSet, &self.names.group(group));
         let is_marked = set.is_some_and(|set| {
             set.json["spec"]["template"]["metadata"]["annotations"].get(CONTROLLER_MODE).is_some()
@@ -60,6 +62,7 @@ impl<'a> Desired<'a> {
                     .map(ObservedStatefulSet::of)
                     .is_none_or(|set| set.replicas == 0 && set.pods == 0 && set.settled)
         };
+
         // Any one indicator is enough, so that editing a child resource cannot bring a fixed master back.
         is_marked
             || self.pods_of(group).any(|pod| pod.annotations.contains_key(CONTROLLER_MODE))
@@ -81,12 +84,14 @@ impl<'a> Desired<'a> {
         if !self.is_controller_mode(group) {
             return GroupMaster::FIXED;
         }
+
         if self.leading_controller().is_some() {
             let master = self.election(group).and_then(|election| election.master);
             return master
                 .filter(|master| !self.is_unreachable(group, *master))
                 .map_or(GroupMaster::Vacant, GroupMaster::Member);
         }
+
         let epoch = self.epoch(group);
         let master = self
             .responses_of(group)

@@ -66,6 +66,7 @@ impl<'a> ObservedMembers<'a> {
         let of_controller = |labels: &BTreeMap<String, String>| {
             labels.get(COMPONENT).is_some_and(|component| component == Part::Controllers.component())
         };
+
         let set_name = desired.names.name_servers();
         for (reference, object) in &state.objects {
             if reference.kind != Kind::StatefulSet || object.foreign {
@@ -81,6 +82,7 @@ impl<'a> ObservedMembers<'a> {
                 groups.entry(group).or_default().workload.set = Some(ObservedStatefulSet::of(object));
             }
         }
+
         for pod in &state.pods {
             let Some(ordinal) = ordinal_of(&pod.name) else { continue };
             match pod.labels.get(GROUP).and_then(|group| group.parse().ok()) {
@@ -98,6 +100,7 @@ impl<'a> ObservedMembers<'a> {
                 None => {}
             }
         }
+
         for claim in &state.claims {
             let group = claim.labels.get(GROUP).and_then(|group| group.parse().ok());
             if let (Some(group), Some(ordinal)) = (group, ordinal_of(&claim.name)) {
@@ -106,6 +109,7 @@ impl<'a> ObservedMembers<'a> {
                 controllers.claims.extend(ordinal_of(&claim.name).map(|ordinal| (ordinal, claim)));
             }
         }
+
         for (index, group) in &mut groups {
             group.master = desired.master(*index);
             group.follows = desired.follows(*index);
@@ -117,6 +121,7 @@ impl<'a> ObservedMembers<'a> {
                 group.workload.out_of_sync = group.workload.pods.keys().copied().filter(is_out).collect();
             }
         }
+
         ObservedMembers { groups, name_servers, controllers }
     }
 

@@ -37,6 +37,7 @@ impl ObservedCluster {
         let list = json.pointer("/metadata/finalizers").and_then(Value::as_array).into_iter().flatten();
         let annotations =
             json.pointer("/metadata/annotations").and_then(Value::as_object).into_iter().flatten();
+
         Ok(ObservedCluster {
             name: text("/metadata/name"),
             namespace: text("/metadata/namespace"),
@@ -62,6 +63,7 @@ impl ObservedObject {
         let labels = &json["metadata"]["labels"];
         let orphan =
             controller.is_none() && labels[CLUSTER] == cluster.name && labels[MANAGED_BY.0] == MANAGED_BY.1;
+
         ObservedObject {
             uid: text("/metadata/uid").unwrap_or_default(),
             resource_version: text("/metadata/resourceVersion").unwrap_or_default(),
@@ -85,6 +87,7 @@ impl ObservedPod {
         let containers = status.and_then(|status| status.container_statuses.as_ref()).into_iter().flatten();
         let scheduled = conditions().find(|condition| condition.type_ == "PodScheduled");
         let unschedulable = scheduled.filter(|condition| condition.status == "False");
+
         ObservedPod {
             name: metadata.name.clone().unwrap_or_default(),
             uid: metadata.uid.clone().unwrap_or_default(),
@@ -147,6 +150,7 @@ impl ObservedPvc {
         let conditions = status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
         let phase = status.and_then(|status| status.phase.as_deref());
         let volume = spec.and_then(|spec| spec.volume_name.as_deref()).unwrap_or_default();
+
         ObservedPvc {
             name: metadata.name.clone().unwrap_or_default(),
             uid: metadata.uid.clone().unwrap_or_default(),
@@ -176,6 +180,7 @@ impl ObservedPvc {
         let template = set.pointer("/spec/volumeClaimTemplates/0")?;
         let text = |path: &str| template.pointer(path).and_then(Value::as_str).map(str::to_owned);
         let size = text("/spec/resources/requests/storage").unwrap_or_default();
+
         Some(ObservedPvc {
             name: format!("{DATA}-{pod}"),
             labels: string_map(&template["metadata"]["labels"]),
@@ -210,6 +215,7 @@ impl ObservedNode {
         let mut taints = spec.and_then(|spec| spec.taints.as_ref()).into_iter().flatten();
         let mut conditions =
             node.status.as_ref().and_then(|status| status.conditions.as_ref()).into_iter().flatten();
+
         ObservedNode {
             external_ip: address("ExternalIP"),
             internal_ip: address("InternalIP"),

@@ -49,6 +49,7 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
     let name = desired.names.access_secret();
     let observed = secret(desired, &name);
     let before = without_deleted_keys(desired.access.clone().unwrap_or_default(), observed);
+
     let (mut next, mut entries) = contents(desired, topology, &before, &mut decision);
     let reason = if next != before || !entries.is_empty() || !has_settings(desired, &next, observed) {
         revise(desired, &before, &mut next);
@@ -61,6 +62,7 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
         format!("Secret {name} is at revision {}", next.revision)
     };
     decision.waiting.extend(progress(desired, &next, &decision));
+
     let event = match observed {
         Some(_) if next.modes != before.modes => Some("AccessChanged"),
         Some(_) if is_renewed(&before, &next) => Some("CertificateRenewed"),
@@ -73,6 +75,7 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
     } else {
         decision.objects.push(object)
     }
+
     decision
 }
 
@@ -94,6 +97,7 @@ fn contents(
     let mut entries = Vec::new();
     entries.extend(users::inner_user(desired, &mut next, decision));
     entries.extend(users::super_user(desired, &mut next, decision));
+
     let tls = desired.spec().tls.as_ref();
     let server_origin = tls.and_then(|tls| issuers::server_origin(desired, topology, tls, decision));
     let settled = delivery::is_settled(desired, before);
@@ -101,6 +105,7 @@ fn contents(
     let wanted = modes::wanted(desired.spec());
     let needs_members = wanted.internal.max(before.modes.internal) != TlsMode::Disabled;
     let member_origin = needs_members.then(|| issuers::member_origin(desired, decision)).flatten();
+
     let prerequisites = Prerequisites {
         settled: settled && before.member.is_some(),
         certificate: server_origin.is_some(),
@@ -112,6 +117,7 @@ fn contents(
         None if all_mount => wanted,
         _ => modes::decide(&before.modes, &wanted, prerequisites),
     };
+
     let chains = [
         (SERVER, &mut next.server, server_origin, tls.is_some()),
         (MEMBER, &mut next.member, member_origin, next.modes.internal != TlsMode::Disabled),
@@ -127,6 +133,7 @@ fn contents(
             entries.extend(written);
         }
     }
+
     (next, entries)
 }
 
@@ -167,6 +174,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
         record.switching = false;
         return;
     };
+
     decision.refreshes.extend(behind.iter().filter_map(|pod| delivery::touch(desired, record, pod)));
     if desired.now.as_second() - record.revision > delivery::DELIVERY_TIMEOUT_S
         && delivery::without_mount(desired).is_none()
@@ -227,6 +235,7 @@ impl Decision {
             self.waiting.push(collision(&object.reference));
             return false;
         }
+
         self.objects.push(object.clone());
         let differs = observed.is_none_or(|observed| {
             if is_read(observed) {
@@ -237,6 +246,7 @@ impl Decision {
             object.json["type"] = Value::Null;
             ensure::first_difference(&object.json["metadata"], &observed.json["metadata"], "").is_some()
         });
+
         if differs || !entries.is_empty() {
             let precondition =
                 observed.map(|observed| (observed.uid.clone(), observed.resource_version.clone()));

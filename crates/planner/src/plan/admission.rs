@@ -38,6 +38,7 @@ pub(super) fn report<'a>(
     if desired.observed.admitted.is_empty() && desired.observed.cluster.status.admission_changes.is_empty() {
         return;
     }
+
     for object in objects {
         let reference = &object.reference;
         let Some(observed) = child(desired, reference.kind, &reference.name) else { continue };
@@ -46,6 +47,7 @@ pub(super) fn report<'a>(
         if !is_baseline(desired, reference, &hash) {
             continue;
         }
+
         if let Some(field) = essential(reference, &differences) {
             let message = format!(
                 "{reference}: an admission webhook or policy changes {field}, which the operator must control; exclude \
@@ -75,6 +77,7 @@ fn essential<'a>(reference: &ObjectRef, differences: &'a [Difference]) -> Option
         Kind::ConfigMap => &["data"],
         _ => &[],
     };
+
     let is_essential = |path: &&str| {
         path.contains(".gantry.rs/")
             || path.starts_with("metadata.ownerReferences")

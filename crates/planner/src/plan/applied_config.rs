@@ -65,5 +65,6 @@ pub(super) fn name_servers_since(
         }
         latest = latest.max(live_config::time_of(&observed.json, crate::labels::NAME_SERVERS_CHANGED_AT)?);
     }
+
     Some(latest)
 }

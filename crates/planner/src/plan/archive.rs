@@ -40,12 +40,14 @@ pub(crate) fn decide_record(desired: &Desired, groups: impl Iterator<Item = u32>
     if !desired.uses_archive() {
         return ArchiveRecord::default();
     }
+
     let status = &desired.observed.cluster.status;
     let recorded = ArchiveRecord::read(status);
     let cluster_has_served = match status.archive {
         Some(_) => !recorded.served.is_empty(),
         None => status.version.is_some(),
     };
+
     // A broker group that is added because the archive has it must still be restored.
     let missing = status.archive.iter().flat_map(|archive| &archive.missing_groups);
     let missing: BTreeSet<u32> = missing.filter_map(|name| index_of(name)).collect();
@@ -54,6 +56,7 @@ pub(crate) fn decide_record(desired: &Desired, groups: impl Iterator<Item = u32>
         desired.recorded_archive(*group).map_or(is_new_and_empty, |recorded| recorded.served)
             || desired.responses_of(*group).any(|(_, response)| has_served(response))
     });
+
     ArchiveRecord { served: served.collect(), owner: owner(desired, groups, recorded.owner) }
 }
 
@@ -78,12 +81,14 @@ pub(super) fn drain_standby(desired: &Desired, records: &Records, group: u32) ->
         phase: "Draining",
         message: message.to_owned(),
     };
+
     if desired.spec().brokers.scale_in.policy == ScaleInPolicy::Force {
         return Progress::Drained;
     }
     if reports(group).any(|report| report.reason == Some(ArchiveReason::Diverged)) {
         return waiting("it has messages that the archive lacks; save them with gantry rejoin");
     }
+
     let newest = records.in_state(GroupState::Active).filter_map(lag).min();
     let is_abandoned =
         lag(group).zip(newest).is_some_and(|(own, newest)| own.saturating_sub(newest) >= ABANDONED_AFTER);
@@ -95,6 +100,7 @@ pub(super) fn drain_standby(desired: &Desired, records: &Records, group: u32) ->
             reason => reason == Some(ArchiveReason::Standby),
         });
     let never_existed = reports(group).all(|report| report.claim.is_none());
+
     if is_current && (is_abandoned || never_existed) {
         Progress::Drained
     } else {

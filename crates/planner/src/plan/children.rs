@@ -37,10 +37,12 @@ pub(super) fn ensure_children(
             }
             continue;
         };
+
         if observed.foreign {
             outcome.waiting.push(collision(&object.reference));
             continue;
         }
+
         // A caller that reads only the metadata of Secrets, such as `gantry plan`, sees no type either.
         let is_secret = object.reference.kind == Kind::Secret;
         if observed.deleting || (is_secret && observed.json.get("type").is_none()) {
@@ -53,6 +55,7 @@ pub(super) fn ensure_children(
             outcome.steps.push(Step::non_disruptive(action, reason));
             continue;
         }
+
         let Some(why) = ensure::difference(desired, object, observed) else { continue };
         let fewer = is_set && number(&object.json) < number(&observed.json);
         let stops = fewer && number(&object.json) == Some(0);
@@ -71,6 +74,7 @@ pub(super) fn ensure_children(
             reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
             event: observed.orphan.then_some("Adopted"),
         };
+
         let migrates = |group: &u32| {
             stops
                 && !desired.spec().stopped
@@ -82,6 +86,7 @@ pub(super) fn ensure_children(
                 format!("all replicas of broker group {group} stop, and start again in mode Controller");
             step.event = Some(MIGRATION_EVENT);
         }
+
         match fewer {
             true => disruptions.push(step),
             false if !needs_recreation(desired, object) => outcome.steps.push(step),
@@ -147,6 +152,7 @@ pub(super) fn delete_leftovers(
     let mounted: BTreeSet<&String> = desired.observed.pods.iter().flat_map(|pod| &pod.config_maps).collect();
     let mut former: BTreeMap<String, Vec<(&ObjectRef, Option<Timestamp>)>> = BTreeMap::new();
     let mut obsolete = Vec::new();
+
     for (reference, observed) in &desired.observed.objects {
         let is_static_config = reference.kind == Kind::ConfigMap && observed.json["immutable"] == true;
         let is_protected = observed.foreign
@@ -154,6 +160,7 @@ pub(super) fn delete_leftovers(
         if wanted.contains(reference) || observed.deleting || is_protected {
             continue;
         }
+
         match reference.kind {
             Kind::StatefulSet => {
                 let mut sets = members.groups.values().filter_map(|group| group.workload.set);
@@ -181,10 +188,12 @@ pub(super) fn delete_leftovers(
             _ => obsolete.push(reference),
         }
     }
+
     for configs in former.values_mut() {
         configs.sort_by_key(|(reference, created)| (std::cmp::Reverse(*created), reference.name.clone()));
         obsolete.extend(configs.iter().skip(RETAINED_STATIC_CONFIGS - 1).map(|(reference, _)| *reference));
     }
+
     for reference in obsolete {
         let uid = desired.observed.objects[reference].uid.clone();
         let reason = format!("{reference} is not needed any more");
@@ -197,6 +206,7 @@ pub(super) fn delete_leftovers(
 fn is_obsolete_orphan(desired: &Desired, reference: &ObjectRef, is_static_config: bool) -> bool {
     let is_of_part = |name: &str| desired.names.is_of_part(name);
     let is_hash = |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+
     match reference.kind {
         Kind::StatefulSet | Kind::Deployment => is_of_part(&reference.name),
         Kind::PodDisruptionBudget => {

@@ -21,6 +21,7 @@ pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volum
         let reason = format!("volume claim {name} is updated to match the manifest");
         outcome.steps.push(Step { event: Some("VolumeResized"), ..Step::non_disruptive(action, reason) });
     }
+
     let claims = group.claims.values();
     let pending = claims.filter(|claim| {
         let capacity = claim.capacity.as_deref().and_then(manifest::units::parse_quantity);
@@ -28,6 +29,7 @@ pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volum
         claim.file_system_resize_pending.is_some() || (capacity.is_some() && capacity < requested)
     });
     outcome.resizing.extend(pending.map(|claim| claim.name.clone()));
+
     if let Some(set) = group.workload.set.filter(|set| volumes.recreate_set && !set.object.deleting) {
         let reason = format!("{name} is recreated with a new volume claim template; its pods keep running");
         let uid = set.object.uid.clone();
@@ -101,6 +103,7 @@ pub(super) fn annotate_claims(
             if owner != Some(uid) && (owner.is_none() || adopted || claim.unbound) {
                 annotations[CLUSTER_UID] = json!(uid);
             }
+
             let response = group
                 .responses
                 .get(ordinal)
@@ -109,6 +112,7 @@ pub(super) fn annotate_claims(
             if store.is_some() && claim.annotations.get(STORE_ID) != store {
                 annotations[STORE_ID] = json!(store);
             }
+
             if annotations != json!({}) {
                 let action = patch_claim(claim, json!({ "metadata": { "annotations": annotations } }));
                 outcome.steps.push(Step::non_disruptive(
@@ -127,6 +131,7 @@ pub(super) fn update_common_metadata(desired: &Desired, outcome: &mut Outcome) {
         let is_ours = claim.annotations.contains_key(CLUSTER_UID);
         is_ours && !claim.deleting && claim.annotations.get(COMMON_METADATA) != record.as_ref()
     };
+
     for claim in desired.observed.claims.iter().filter(is_outdated) {
         let mut patch = json!({ "metadata": { "annotations": { COMMON_METADATA: record } } });
         let before =
@@ -136,6 +141,7 @@ pub(super) fn update_common_metadata(desired: &Desired, outcome: &mut Outcome) {
             keys.for_each(|(key, _)| patch["metadata"][map][key] = Value::Null);
         }
         add_common_metadata(&mut patch, desired.spec().common_metadata.as_ref());
+
         let reason =
             format!("volume claim {} gets the labels and annotations of spec.commonMetadata", claim.name);
         outcome.steps.push(Step::non_disruptive(patch_claim(claim, patch), reason));
@@ -147,6 +153,7 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
     if desired.spec().brokers.storage.when_scaled != WhenScaled::Delete {
         return None;
     }
+
     let uid = Some(&desired.observed.cluster.uid);
     for (index, group) in &members.groups {
         let Some(record) = outcome.records.groups.get(index) else { continue };
@@ -162,6 +169,7 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
             }
             _ => continue,
         };
+
         let mut claims = group.claims.iter().filter(|(ordinal, claim)| {
             let unused = **ordinal >= first_removed && !group.workload.pods.contains_key(ordinal);
             unused && !claim.deleting && claim.annotations.get(CLUSTER_UID) == uid
@@ -174,6 +182,7 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
             return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
         }
     }
+
     None
 }
 
@@ -195,6 +204,7 @@ pub(super) fn replace_lost(
                 outcome.waiting.push(Waiting::blocked("VolumeLost", message));
                 continue;
             }
+
             if !claim.deleting {
                 let reason = format!("the volume of claim {name} is gone and its data is discarded");
                 return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
@@ -206,5 +216,6 @@ pub(super) fn replace_lost(
             }
         }
     }
+
     None
 }

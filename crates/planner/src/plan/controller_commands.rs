@@ -51,6 +51,7 @@ pub(super) fn move_master(
     let group =
         members.groups.get(&view.index).filter(|group| group.master_is_ready() && !desired.spec().stopped)?;
     let master = view.master.filter(|_| view.min_in_sync.is_some())?;
+
     let candidates = successors(desired, group);
     if master >= desired.replicas_per_group() {
         return switchover(
@@ -61,6 +62,7 @@ pub(super) fn move_master(
             "its broker group gets fewer replicas",
         );
     }
+
     // Avoid an outdated successor. The rolling restart would switch back, and the two would alternate forever.
     let is_outdated = |ordinal: u32| {
         (0..).zip(&view.members).any(|(at, member)| at == ordinal && member.outdated.is_some())
@@ -88,6 +90,7 @@ pub(super) fn requested(desired: &Desired, members: &ObservedMembers, outcome: &
             }
         }
     }
+
     steps
 }
 
@@ -107,6 +110,7 @@ fn decide_request(
     if !desired.is_controller_mode(index) {
         return Err(format!("broker group {index} does not run in mode Controller"));
     }
+
     let (Some(group), Some(election)) = (members.groups.get(&index), desired.election(index)) else {
         return Ok(None);
     };
@@ -117,6 +121,7 @@ fn decide_request(
     if request.epoch != election.epoch || (master.is_some() && request.to == master) {
         return Ok(None);
     }
+
     if annotation == SWITCHOVER {
         let master =
             master.ok_or_else(|| format!("broker group {index} has no master that could hand over"))?;
@@ -129,6 +134,7 @@ fn decide_request(
         })?;
         return Ok(switchover(desired, index, master, successor, &format!("requested by {SWITCHOVER}")));
     }
+
     let member = request.to.ok_or("must name the replica, as GROUP@EPOCH=ORDINAL")?;
     let pod = desired.names.broker(index, member);
     if desired.effective.controllers.as_ref().is_none_or(|wanted| wanted.unclean != UncleanElection::Manual) {
@@ -140,6 +146,7 @@ fn decide_request(
     if !election.alive.contains(&member) {
         return Err(format!("controllers get no heartbeats from {pod}"));
     }
+
     let reason =
         format!("{pod} is elected although it may lack acknowledged messages: requested by {ELECT_UNCLEAN}");
     let group = manifest::group_name(desired.validated, index);
@@ -150,6 +157,7 @@ fn decide_request(
 pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Records) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut send = |what, reason| steps.extend(command(desired, what, reason));
+
     for (index, election) in (0..records.next).filter_map(|index| Some((index, desired.election(index)?))) {
         let name = manifest::group_name(desired.validated, index);
         if !records.groups.contains_key(&index) {
@@ -161,6 +169,7 @@ pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Rec
             }
             continue;
         }
+
         let Some(group) = members.groups.get(&index) else { continue };
         let remaining =
             group.workload.replicas().max(group.workload.highest()).max(desired.replicas_per_group());
@@ -187,5 +196,6 @@ pub(super) fn forget(desired: &Desired, members: &ObservedMembers, records: &Rec
             }
         }
     }
+
     steps
 }

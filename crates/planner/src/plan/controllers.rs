@@ -24,6 +24,7 @@ pub(super) fn topology(
         desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect())?;
     let wanted = effective.replicas;
     let all = &members.controllers;
+
     // After a stop, every controller that has a volume may still be needed for a quorum.
     let stored = all.claims.iter().filter(|(_, claim)| !claim.deleting).map(|(ordinal, _)| ordinal + 1).max();
     let current = match all.workload.replicas() {
@@ -33,6 +34,7 @@ pub(super) fn topology(
     let is_stored = |ordinal| all.claims.get(&ordinal).is_some_and(|claim| !claim.unbound);
     let may_shrink = raft_group_is_first(desired, wanted) || !(wanted..current).any(is_stored);
     let running = if may_shrink { wanted } else { current.max(wanted) };
+
     let listed =
         configured(desired, "controllerPeers").and_then(|list| u32::try_from(list.split(';').count()).ok());
     // The remaining controllers must form a quorum on their own.
@@ -41,6 +43,7 @@ pub(super) fn topology(
     } else {
         listed.unwrap_or(running).clamp(wanted, running)
     };
+
     let replicas = match desired.spec().stopped {
         true if members.has_brokers() => all.workload.set.map_or(all.workload.highest(), |set| set.replicas),
         true => 0,
@@ -51,6 +54,7 @@ pub(super) fn topology(
             format!("controllers scale from {replicas} to {wanted} when the others have left the Raft group");
         outcome.waiting.push(Waiting::pending("ScalingIn", message));
     }
+
     let volumes = volumes::decide_group(desired, all, &VolumeTemplate::of_controllers(&spec.storage));
     recreate_unbound(all, &volumes, outcome);
     grow(all, desired.names.controllers(), &volumes, outcome);
@@ -59,6 +63,7 @@ pub(super) fn topology(
             .waiting
             .map(|waiting| Waiting { message: for_controller_storage(&waiting.message), ..waiting }),
     );
+
     Some(ControllerTopology {
         replicas,
         peers,
@@ -129,6 +134,7 @@ pub(super) fn plan_restarts(
     let workload = &members.controllers.workload;
     let set = workload.set.filter(|_| !desired.spec().stopped);
     let (Some(spec), Some(set)) = (desired.spec().controllers_in_effect(), set) else { return before };
+
     let template = resources::controllers::template(desired, spec);
     let pods = workload.pods.range(..set.replicas);
     let outdated: Vec<_> = pods
@@ -137,11 +143,13 @@ pub(super) fn plan_restarts(
     let replicas = (0..set.replicas).count();
     outcome.rollout.total += replicas;
     outcome.rollout.outdated += outdated.len();
+
     let leader = desired.leading_controller().map(|(ordinal, _)| ordinal);
     let next = outdated
         .iter()
         .min_by_key(|(ordinal, ..)| (is_healthy(desired, members, *ordinal), Some(*ordinal) == leader));
     let (PriorRestarts::Idle, Some((ordinal, pod, reason))) = (&before, next) else { return before };
+
     if let Some(hold) = hold(desired).filter(|_| outdated.len() == replicas && pod.ready) {
         outcome.waiting.push(hold);
         return PriorRestarts::Idle;
@@ -149,6 +157,7 @@ pub(super) fn plan_restarts(
     if !set.settled || set.template != Some(hash_of_template(&template)) {
         return PriorRestarts::InProgress(None);
     }
+
     // A controller that is failing or is not a Raft member does not count towards the quorum, and a restart may fix it.
     let broken = outdated.iter().find(|(ordinal, pod, _)| {
         let is_empty = desired.controller(*ordinal).is_some_and(|response| response.identity.is_none());
@@ -158,6 +167,7 @@ pub(super) fn plan_restarts(
         outcome.rollout.current = Some(pod.name.clone());
         return PriorRestarts::InProgress(Some(restart_step(pod, true, Disruption::MemberLoss, reason)));
     }
+
     let unhealthy = (0..set.replicas).find(|other| other != ordinal && !is_healthy(desired, members, *other));
     if let Some(other) = unhealthy {
         let message =
@@ -165,6 +175,7 @@ pub(super) fn plan_restarts(
         outcome.waiting.push(Waiting::pending("RollingOut", message));
         return PriorRestarts::InProgress(None);
     }
+
     outcome.rollout.current = Some(pod.name.clone());
     PriorRestarts::InProgress(
         (!pod.terminating).then(|| restart_step(pod, false, Disruption::MemberLoss, reason)),

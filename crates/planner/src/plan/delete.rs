@@ -16,6 +16,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
     if !desired.observed.cluster.finalizers.contains(FINALIZER) {
         return Ok(Vec::new());
     }
+
     let wait = |message: &str| Err(Waiting::pending("Deleting", message));
     if desired.spec().deletion.protection {
         return Err(protected());
@@ -24,6 +25,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
         let reason = "the cluster is deleted with --cascade=orphan: its pods keep running";
         return Ok(vec![Step::non_disruptive(Action::RemoveFinalizer, reason)]);
     }
+
     let mut steps = stop_deployments(desired);
     steps.extend(members.groups.values().flat_map(|group| stop(desired, &group.workload)));
     if !steps.is_empty() {
@@ -32,6 +34,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
     if members.has_brokers() {
         return wait("brokers finish replication and stop");
     }
+
     for workload in [&members.controllers.workload, &members.name_servers] {
         let steps = stop(desired, workload);
         if !steps.is_empty() {
@@ -44,6 +47,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
     if !members.controllers.workload.pods.is_empty() {
         return wait("controllers stop");
     }
+
     if desired.spec().deletion.policy == DeletionPolicy::Delete {
         let uid = Some(&desired.observed.cluster.uid);
         let owned = members.broker_claims().filter(|claim| claim.annotations.get(CLUSTER_UID) == uid);
@@ -57,6 +61,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
             return Ok(vec![Step::new(Disruption::DataRemoval, delete_claim(claim), reason)]);
         }
     }
+
     let reason = "everything that must not outlive the cluster is deleted";
     Ok(vec![Step::non_disruptive(Action::RemoveFinalizer, reason)])
 }
@@ -91,10 +96,12 @@ fn stop(desired: &Desired, workload: &ObservedWorkload) -> Vec<Step> {
             format!("{} is deleted: {name} stops", desired.names.cluster),
         )
     };
+
     let Some(set) = workload.set else {
         let running = workload.pods.values().filter(|pod| !pod.terminating);
         return running.map(|pod| step(&pod.name, Action::delete_pod(pod))).collect();
     };
+
     let name = set.object.json.pointer("/metadata/name").and_then(serde_json::Value::as_str);
     let delete = |name| {
         let object = ObjectRef::new(Kind::StatefulSet, name);

@@ -26,6 +26,7 @@ pub(crate) fn difference(desired: &Desired, object: &Object, observed: &Observed
     if admission::is_accepted(desired, &object.reference, &differences) {
         return None;
     }
+
     if observed.orphan && !is_empty(&object.json["metadata"]["ownerReferences"]) {
         return Some(format!("{} has no owner: it is adopted", object.reference));
     }
@@ -49,6 +50,7 @@ pub(super) fn hash_of(differences: &[Difference]) -> String {
 pub(super) fn differences<'a>(object: &'a Object, stored: &'a Value) -> Vec<Difference<'a>> {
     let mut found = Vec::new();
     compare(&object.json, stored, "", &mut found);
+
     let immutable = object.reference.kind.immutable_spec();
     found.retain(|field| {
         let name = field.path.strip_prefix("spec.").and_then(|rest| rest.split(['.', '[']).next());

@@ -83,12 +83,14 @@ pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let mut records = recover_records(input);
     let mut waiting = Vec::new();
     advance(input, &mut records);
+
     let staying = records.in_state(GroupState::Joining).chain(records.in_state(GroupState::Active)).count();
     let staying = u32::try_from(staying).unwrap_or(u32::MAX);
     let missing = input.wanted.saturating_sub(staying);
     let surplus = staying.saturating_sub(input.wanted);
     add(input, missing, &mut records, &mut waiting);
     remove_surplus(input, surplus, &mut records, &mut waiting);
+
     (records, waiting)
 }
 
@@ -100,6 +102,7 @@ fn recover_records(input: &Input) -> Records {
     for index in input.running.iter().filter(|index| **index >= records.next) {
         records.groups.entry(*index).or_insert(Record { state: GroupState::Active, since: None });
     }
+
     if lost {
         // A new cluster adopts the volumes of its predecessor.
         let wanted = usize::try_from(input.wanted).unwrap_or(usize::MAX);
@@ -109,6 +112,7 @@ fn recover_records(input: &Input) -> Records {
             }
         }
     }
+
     let highest = records.groups.keys().chain(&input.stored).max();
     records.next = records.next.max(highest.map_or(0, |index| index + 1));
     records
@@ -136,6 +140,7 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
             missing -= 1;
         }
     }
+
     for _ in 0..missing {
         if records.next == 0 && !has_others {
             *records = Records::initial(input.wanted);
@@ -151,6 +156,7 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
             ));
             return;
         }
+
         let state = if has_others { GroupState::Joining } else { GroupState::Active };
         records.groups.insert(records.next, Record { state, since: None });
         records.next += 1;
@@ -169,6 +175,7 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         waiting.push(Waiting::blocked("Refused", text));
         return;
     }
+
     let named = |index: u32| i32::try_from(index).is_ok_and(|index| input.remove.contains(&index));
     let mut candidates: Vec<(bool, bool, bool, u32)> = records
         .groups
@@ -179,6 +186,7 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         })
         .collect();
     candidates.sort();
+
     for (_, _, joining, index) in
         candidates.into_iter().rev().take(usize::try_from(surplus).unwrap_or(usize::MAX))
     {
@@ -189,11 +197,13 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
             waiting.push(Waiting::blocked("LastWritableGroup", text));
             return;
         }
+
         if input.protected == Some(index) {
             let why = mqtt_home::refusal("take it out of spec.brokers.remove");
             waiting.push(Waiting::blocked(mqtt_home::REASON, format!("broker group {index}: {why}")));
             continue;
         }
+
         let stays = |other: u32| other != index && input.writable.contains(&other);
         if !joining && !records.in_state(GroupState::Active).any(stays) {
             let message =
@@ -201,6 +211,7 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
             waiting.push(Waiting::pending("ScalingIn", message));
             return;
         }
+
         // A joining group has never accepted a message, so it needs no drain.
         let state = if joining { GroupState::Removing } else { GroupState::Draining };
         records.groups.insert(index, Record { state, since: Some(input.now) });

@@ -22,6 +22,7 @@ pub(crate) fn decide<'a>(store: &Store<'a>) -> Option<&'a str> {
     let good = matches!(store.state, Some(StoreState::Ok | StoreState::Recovering));
     let lost = matches!(store.state, Some(StoreState::VolumeLost | StoreState::StoreIdentityMismatch));
     let own = store.reported.filter(|_| good);
+
     if store.discarded && lost {
         return None;
     }

@@ -37,12 +37,14 @@ pub(super) fn decide_record(
     if let Some((_, leader)) = desired.leading_controller() {
         return RaftRecord { identity: leader.identity.clone(), initialized: true };
     }
+
     let is_free = recorded.identity.is_none()
         || cluster.annotations.get(REBUILD_CONTROLLERS) == recorded.identity.as_ref();
     if is_free && all_are_empty(desired, members) {
         let identity = hash8(&json!([cluster.uid, recorded.identity, desired.now.as_second()]));
         return RaftRecord { identity: Some(identity), initialized: false };
     }
+
     recorded.clone()
 }
 
@@ -67,6 +69,7 @@ pub(crate) fn cannot_elect(
     if desired.effective.controllers.is_none() || desired.spec().stopped {
         return None;
     }
+
     if desired.leading_controller().is_some() {
         let (group, known) =
             members.groups.keys().find_map(|group| Some((group, desired.outdated_epoch(*group)?)))?;
@@ -77,17 +80,20 @@ pub(crate) fn cannot_elect(
         );
         return Some(Waiting::blocked("StateLost", message));
     }
+
     let waits = |message: &str| Waiting::pending("NoControllerLeader", message);
     let Some(identity) = recorded.identity.as_ref().filter(|_| recorded.initialized) else {
         return Some(waits(
             "the controllers are initialized when all of them run and respond to the operator",
         ));
     };
+
     let responses = desired.observed.controllers.values().filter_map(|response| response.known());
     let (empty, intact): (Vec<_>, Vec<_>) = responses.partition(|response| response.identity.is_none());
     let voters =
         intact.iter().map(|response| response.peers.values().filter(|peer| peer.voter).count()).max();
     let may_have_state = (0..members.controllers.workload.replicas()).count().saturating_sub(empty.len());
+
     let rebuild =
         format!("gantry controllers rebuild, or annotate this cluster with {REBUILD_CONTROLLERS}={identity}");
     let message = if all_are_empty(desired, members) {

@@ -49,9 +49,11 @@ fn missing(
         group.flat_map(move |group| group.workload.ready_pods().map(move |ordinal| (index, ordinal)))
     });
     let brokers = ready.filter_map(|(group, ordinal)| of_broker(desired, group, ordinal, listener).err());
+
     let listed = (0..outcome.listed)
         .filter(|ordinal| listener.name != INTERNAL && members.name_servers.is_ready(*ordinal));
     let name_servers = listed.filter_map(|ordinal| of_name_server(desired, ordinal, listener, port).err());
+
     brokers.chain(name_servers).collect()
 }
 
@@ -70,6 +72,7 @@ fn describe(
         | (Missing::Balancer { .. }, Missing::Balancer { service: name }) => Some(name.as_str()),
         _ => None,
     });
+
     match cause {
         Missing::NotYet => None,
         Missing::Nodes => {

@@ -37,6 +37,7 @@ pub(super) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object
         if ensure::difference(desired, object, observed).is_some() {
             continue;
         }
+
         for member in group.workload.pods.values() {
             let pod = member.name.clone();
             let Some(properties) = live_config::read(&observed.json, &pod) else { continue };
@@ -44,6 +45,7 @@ pub(super) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object
             if live_config::applied_revision(desired, &pod).is_none_or(|applied| applied >= revision) {
                 continue;
             }
+
             let age = u64::try_from(desired.now.as_second()).unwrap_or(0).saturating_sub(revision);
             let runs_for =
                 member.ready_since.filter(|_| member.ready).map(|since| elapsed(since, desired.now));
@@ -55,6 +57,7 @@ pub(super) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object
                 );
                 outcome.waiting.push(Waiting::blocked("StepFailed", message));
             }
+
             let reason = format!("{pod} applies revision {revision} of its settings");
             let action = Action::PushConfig { pod, revision, properties };
             outcome.steps.push(Step { event: Some("ConfigApplied"), ..Step::non_disruptive(action, reason) });
@@ -109,6 +112,7 @@ pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) 
         let ExclusiveMetadata { mut topics, groups } = found.exclusive.clone();
         topics.retain(|topic| !found.unread_ordered.contains(topic));
         let count = topics.len() + groups.len();
+
         if count > 0 {
             let reason = format!(
                 "{count} topics and subscription groups that only broker group {from} has are created on \
@@ -130,12 +134,14 @@ pub(super) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcom
     if !inherits(desired) {
         return;
     }
+
     let ready = |index: &u32| members.groups.get(index).is_some_and(ObservedGroup::master_is_ready);
     // Do not wait for unavailable groups. Topics that only they have remain there.
     let from = Vec::from_iter(outcome.records.in_state(GroupState::Active).filter(ready));
     if from.is_empty() {
         return;
     }
+
     for to in outcome.records.in_state(GroupState::Joining).filter(ready) {
         if let Some(Observation::Known(missing)) = desired.observed.copies.get(&to)
             && *missing > 0

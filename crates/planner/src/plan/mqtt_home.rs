@@ -62,6 +62,7 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Wait
     let reject = |why: String| {
         Some(Waiting::blocked("InvalidSpec", format!("spec.gateway.config.{SETTING}: \"{wanted}\": {why}")))
     };
+
     let known: BTreeSet<u32> = if records.groups.is_empty() {
         // The next plan checks again, with the broker groups that this one records.
         members.groups.keys().copied().chain(0..desired.spec().brokers.groups.unsigned_abs()).collect()
@@ -75,6 +76,7 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Wait
             known.join(", ")
         ));
     }
+
     let is_wanted = |index: u32| name(index) == wanted;
     if recorded(desired, &records).is_some_and(is_wanted) {
         return None;

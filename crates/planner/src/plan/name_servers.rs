@@ -41,6 +41,7 @@ pub(crate) fn decide(servers: &NameServers) -> (NameServerTopology, Option<&'sta
             Some(_) => (wanted, None),
         },
     };
+
     // A new name server is listed only after the StatefulSet includes it.
     let listed = servers.current.filter(|current| *current > 0).map_or(wanted, |current| current.min(wanted));
     (NameServerTopology { replicas, listed, addressed: replicas.max(wanted).max(servers.pods) }, waiting)

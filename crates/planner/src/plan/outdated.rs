@@ -11,6 +11,7 @@ use crate::observed::ObservedPod;
 pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) -> Option<String> {
     let annotation = |key: &str| template.pointer("/metadata/annotations")?.get(key)?.as_str();
     let mut reasons = Vec::new();
+
     if pod.annotations.get(TEMPLATE_HASH).map(String::as_str) != annotation(TEMPLATE_HASH) {
         let image = template.pointer("/spec/containers/0/image").and_then(Value::as_str).unwrap_or_default();
         if pod.image != image {
@@ -28,9 +29,11 @@ pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) 
             reasons.push("another pod template".to_owned());
         }
     }
+
     if resize_pending {
         reasons.push("its file system resize needs a restart".to_owned());
     }
+
     (!reasons.is_empty()).then(|| format!("{} restarts: {}", pod.name, reasons.join(", ")))
 }
 

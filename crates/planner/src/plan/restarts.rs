@@ -54,6 +54,7 @@ pub(super) fn decide_rollout(
     if spec.stopped {
         return RolloutDecision::default();
     }
+
     let members = || views.iter().flat_map(|group| &group.members);
     let templates: Vec<Value> = views
         .iter()
@@ -61,10 +62,12 @@ pub(super) fn decide_rollout(
         .collect();
     let total = members().count();
     let outdated = members().filter(|member| member.outdated.is_some()).count();
+
     outcome.rollout.id = hash8(&json!(templates));
     outcome.rollout.total += total;
     outcome.rollout.outdated += outdated;
     outcome.rollout.reason = members().find_map(|member| member.outdated.clone()).unwrap_or_default();
+
     let rollout = &spec.brokers.rollout;
     let begun = outdated < total || views.iter().any(|group| group.read_only);
     let approved = desired.observed.cluster.annotations.get(APPROVE) == Some(&outcome.rollout.id);
@@ -75,6 +78,7 @@ pub(super) fn decide_rollout(
         )),
         _ => None,
     };
+
     let rules = rollout::Rules {
         max_groups: usize::try_from(rollout.max_groups_in_parallel).unwrap_or(1),
         acks: usize::try_from(desired.effective.brokers.required_acks).unwrap_or(usize::MAX),
@@ -84,6 +88,7 @@ pub(super) fn decide_rollout(
         routes_since: routes_since(observed, phase),
         now: desired.now,
     };
+
     let mut decision = rollout::decide(views, &rules);
     if outcome.rollout.current.is_none()
         && let Some(restart) = &decision.restart
@@ -135,6 +140,7 @@ fn rollout_view(
         !group.follows && records.groups.get(&index).is_some_and(|record| record.state == GroupState::Active);
     let configured = configured_permission(desired, index);
     let is_serving = active && group.master_is_ready();
+
     let controllers = desired.effective.controllers.as_ref();
     let min_in_sync = controllers
         .filter(|_| desired.is_controller_mode(index) && !group.follows)
@@ -144,6 +150,7 @@ fn rollout_view(
     let migrates = desired.needs_migration(index) && can_elect && is_complete;
     let switches_over =
         min_in_sync.is_some() && desired.spec().brokers.rollout.primary_update == PrimaryUpdate::Switchover;
+
     let ordinals = match group.workload.replicas() {
         // A group that has stopped for its migration counts as having unready members, so that no other group begins.
         0 if controllers.is_some() => 0..desired.replicas_per_group(),
@@ -181,6 +188,7 @@ fn rollout_view(
             },
         }
     };
+
     rollout::Group {
         index,
         master: if group.follows {
@@ -230,6 +238,7 @@ pub(super) fn restart_name_servers(
     let workload = &observed.name_servers;
     let set = workload.set.filter(|set| set.replicas > 0 && !desired.spec().stopped);
     let Some(set) = set else { return PriorRestarts::Idle };
+
     let template = resources::name_servers::template(desired);
     let reason = |ordinal: u32| {
         let pod = *workload.pods.get(&ordinal)?;
@@ -239,6 +248,7 @@ pub(super) fn restart_name_servers(
     let replicas = usize::try_from(set.replicas).unwrap_or(usize::MAX);
     outcome.rollout.total += replicas;
     outcome.rollout.outdated += outdated.len();
+
     // Restart an unready one first, because the restart may fix it.
     let down = outdated.iter().find(|(ordinal, _)| !workload.is_ready(**ordinal));
     let Some((ordinal, (pod, reason))) = down.or(outdated.iter().next()) else { return PriorRestarts::Idle };
@@ -250,6 +260,7 @@ pub(super) fn restart_name_servers(
     if !set.settled || set.template != Some(hash_of_template(&template)) {
         return PriorRestarts::InProgress(None);
     }
+
     let broken = pod.failure_reason.is_some() && !pod.ready;
     let others_serve = workload.others_ready(*ordinal) && {
         let others = (0..set.replicas).filter(|other| other != ordinal);
@@ -264,6 +275,7 @@ pub(super) fn restart_name_servers(
         outcome.waiting.push(Waiting::pending("RollingOut", message));
         return PriorRestarts::InProgress(None);
     }
+
     let is_last = !(0..set.replicas).any(|other| other != *ordinal && workload.is_ready(other));
     if is_last
         && pod.ready
@@ -275,6 +287,7 @@ pub(super) fn restart_name_servers(
         outcome.waiting.push(Waiting::pending("RollingOut", message));
         return PriorRestarts::InProgress(None);
     }
+
     outcome.rollout.current = Some(pod.name.clone());
     PriorRestarts::InProgress(Some(restart_step(pod, broken, Disruption::MemberLoss, reason)))
 }
@@ -299,12 +312,14 @@ pub(super) fn restart(
     let restart = decision.restart.as_ref()?;
     let group = observed.groups.get(&restart.group)?;
     let set = group.workload.set?;
+
     let template = resources::brokers::template(desired, restart.group);
     if !set.settled || set.template != Some(hash_of_template(&template)) || set.object.deleting {
         let message = format!("{} is not up to date yet", desired.names.group(restart.group));
         outcome.waiting.push(Waiting::pending("RollingOut", message));
         return None;
     }
+
     let deleting = group.claims.get(&restart.ordinal).filter(|claim| claim.deleting && !claim.lost);
     if let Some(claim) = deleting {
         let message = format!(
@@ -315,6 +330,7 @@ pub(super) fn restart(
         outcome.waiting.push(Waiting::blocked("VolumeLost", message));
         return None;
     }
+
     let index = restart.group;
     let ordinal = restart.ordinal;
     let pod = group.workload.pods.get(&ordinal)?;

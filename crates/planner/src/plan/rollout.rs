@@ -117,27 +117,32 @@ pub(crate) enum RestartMethod {
 /// Decides the next restart and the read-only groups.
 pub(crate) fn decide(groups: &[Group], rules: &Rules) -> RolloutDecision {
     let mut decision = RolloutDecision { restart: groups.iter().find_map(broken), ..Default::default() };
+
     // A read-only group becomes writable again if no name server can announce the change to producers.
     let can_be_announced = |group: &&Group| rules.routes_since.is_some() || !group.is_read_only_and_ready();
     let retained = groups.iter().filter(|group| group.read_only && !is_done(group, rules));
     let retained = retained.filter(|group| other_writable(groups, group)).filter(can_be_announced);
     decision.read_only.extend(retained.map(|group| group.index));
+
     // A read-only group counts as disrupted until it accepts messages again.
     let is_disrupted = |group: &&Group| {
         group.read_only || group.resuming || group.members.iter().any(|member| !member.ready)
     };
     let serving = groups.iter().filter(|group| group.serves);
     let mut busy: BTreeSet<u32> = serving.filter(is_disrupted).map(|group| group.index).collect();
+
     // Finish groups in progress first, starting with those that have a member down.
     let priority = |group: &Group| (group.is_read_only_and_ready(), group.index);
     let mut order: Vec<&Group> = groups.iter().collect();
     order.sort_by_key(|group| (!busy.contains(&group.index), priority(group)));
+
     for group in
         order.into_iter().filter(|group| group.members.iter().any(|member| member.outdated.is_some()))
     {
         if decision.restart.is_some() {
             break;
         }
+
         // More groups may be read-only than the current limit allows. Earlier ones do not wait for later ones.
         let waits_itself = |other: &&Group| {
             busy.contains(&group.index) && other.is_read_only_and_ready() && priority(other) > priority(group)
@@ -151,12 +156,14 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> RolloutDecision {
             )));
             continue;
         }
+
         let begun =
             busy.contains(&group.index) || group.members.iter().any(|member| member.outdated.is_none());
         if !begun && let Some(why) = hold(groups, group, rules) {
             decision.waiting.push(why);
             continue;
         }
+
         match next(groups, group, rules, &decision.read_only) {
             Next::Restart(restart) => decision.restart = Some(restart),
             Next::ReadOnly(waiting) => {
@@ -171,6 +178,7 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> RolloutDecision {
             Next::Wait(waiting) => decision.waiting.push(waiting),
         }
     }
+
     decision
 }
 
@@ -206,6 +214,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     let Some(master) = group.master else {
         return Next::Wait(rolling_out(format!("the master of broker group {} is unknown", group.index)));
     };
+
     let is_outdated = |(ordinal, member): &(u32, &Member)| {
         *ordinal != master && member.outdated.is_some() && !group.migrates
     };
@@ -217,11 +226,13 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         return Next::Wait(rolling_out(format!("the master of broker group {} has no pod", group.index)));
     };
     let reason = member.outdated.clone().unwrap_or_default();
+
     let unready = (0..).zip(&group.members).find(|(other, member)| *other != ordinal && !member.ready);
     if let Some((other, _)) = unready {
         let text = format!("replica {other} of broker group {} is not ready", group.index);
         return Next::Wait(rolling_out(text));
     }
+
     let method = match group.successor.filter(|_| ordinal == master && member.ready) {
         Some(successor) => RestartMethod::Switchover(successor),
         None if group.migrates => RestartMethod::StopGroup,
@@ -230,6 +241,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     let restart = |disruption| {
         Next::Restart(Restart { group: group.index, ordinal, disruption, method, reason: reason.clone() })
     };
+
     if let Some(why) = rules.hold_masters.clone().filter(|_| ordinal == master && member.ready) {
         return Next::Wait(why);
     }
@@ -242,6 +254,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
     if !member.ready {
         return restart(Disruption::WritePause);
     }
+
     let mut others = groups.iter().filter(|other| other.index != group.index);
     if !others.clone().any(|other| other.writable && !read_only.contains(&other.index)) {
         // Wait for a group that is about to accept messages again, so that it can take this group's writes.
@@ -255,6 +268,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             None => restart(Disruption::WritePause),
         };
     }
+
     let Some(routes_since) =
         rules.routes_since.filter(|since| group.read_only || routes_refreshed_since(*since, rules))
     else {
@@ -264,6 +278,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         );
         return Next::Stay(rolling_out(text));
     };
+
     let mut slaves = (0..).zip(&group.members).filter(|(ordinal, _)| *ordinal != master);
     let behind = slaves.any(|(_, slave)| slave.lag != Some(0));
     let text = match group.read_only_since {

@@ -85,12 +85,14 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     if forced {
         return Progress::Drained;
     }
+
     let Observation::Known(observed) = drain.observed else {
         let remedy = "start the master of every broker group, and let the operator reach their ports for clients; \
                       scaleIn.policy Force skips the whole drain: unread messages stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
         return until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
     };
+
     if let Some(topic) = observed.order_configured.first() {
         let text = format!(
             "the order configuration of topic {topic} names it, so producers of {topic} send to it; take it out with mqadmin \
@@ -113,6 +115,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
         return waiting("IdleGroup", "Draining", unread_idle(idle));
     }
+
     let exclusive = &observed.exclusive;
     let topics = exclusive.topics.iter().map(|topic| format!("topic {topic}"));
     let names: Vec<String> =
@@ -126,6 +129,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         let remedy = "the operator's log says why they cannot be created there; create them with mqadmin, or delete them here";
         return until_timeout("Draining", "Draining", &text, remedy);
     }
+
     let passed = elapsed(since, drain.now);
     if passed < drain.min_time {
         let left = (drain.min_time - passed).as_secs() + 1;
@@ -135,6 +139,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             format!("everything is read; {left}s more for clients to refresh their routes"),
         );
     }
+
     Progress::Drained
 }
 

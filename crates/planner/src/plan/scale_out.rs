@@ -33,6 +33,7 @@ pub(super) fn permission(
     if configured_permission(desired, group) != Some(READ_ONLY) && !is_complete(desired, members, group) {
         return HIDDEN;
     }
+
     let time = &desired.spec().brokers.scale_out.read_only_time;
     let message = format!(
         "broker group {group} is read-only for {time}, so that consumers find its queues first \

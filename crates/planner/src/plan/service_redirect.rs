@@ -26,6 +26,7 @@ pub(super) fn decide(
     let Some(master) = group.master().ordinal().filter(|_| desired.is_controller_mode(group_index)) else {
         return BTreeMap::new();
     };
+
     let restart = decision
         .restart
         .as_ref()
@@ -36,6 +37,7 @@ pub(super) fn decide(
             || desired.is_unreachable(group_index, *ordinal)
             || restart.is_some_and(|restart| restart.ordinal == *ordinal)
     };
+
     (0..replicas)
         .filter(|ordinal| *ordinal != master)
         .filter(is_unavailable)

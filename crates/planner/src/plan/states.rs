@@ -21,6 +21,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     let is_standby = archive::is_standby(desired, recorded);
     // A standby must remove what the primary has removed.
     let protected = outcome.mqtt_home.filter(|_| mqtt_home::is_needed(desired) && !is_standby);
+
     for index in recorded.in_state(GroupState::Draining) {
         let progress = match is_standby && desired.follows(index) {
             // The gateway was enabled after the drain had started.
@@ -34,6 +35,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         };
         outcome.drains.insert(index, progress);
     }
+
     let select = |state, predicate: fn(&Desired, &ObservedMembers, u32) -> bool| {
         // A standby has no clients to move, and gets its topics from the archive.
         recorded.in_state(state).filter(|index| is_standby || predicate(desired, members, *index)).collect()
@@ -62,9 +64,11 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         protected,
         now: desired.now,
     };
+
     let (records, waiting) = groups::decide(&input);
     outcome.records = records;
     outcome.waiting.extend(waiting);
+
     for (index, progress) in &outcome.drains {
         if let Progress::Waiting { reason, message, .. } = progress {
             let message = format!("broker group {index}: {message}");
@@ -82,6 +86,7 @@ pub(super) fn drain(
 ) -> Progress {
     let settings = &desired.spec().brokers.scale_in;
     let times = desired.validated.times();
+
     // The drain was measured on the master in the status. If that is not the current master, it may lack messages.
     let is_from_master = desired.observed.cluster.master(group) == desired.master(group);
     let observed =
@@ -90,6 +95,7 @@ pub(super) fn drain(
     let of_group = members.groups.get(&group);
     let is_ready = |ordinal| of_group.is_some_and(|group| group.workload.is_ready(ordinal));
     let responds = of_group.is_some_and(|group| group.responses.contains_key(&unconfirmed));
+
     scale_in::decide(&scale_in::Drain {
         policy: settings.policy,
         idle_groups: settings.idle_groups,

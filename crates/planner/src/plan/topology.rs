@@ -35,6 +35,7 @@ pub(super) fn decide_topology(
         archive: outcome.archive.clone(),
         mqtt_home: outcome.mqtt_home,
     };
+
     let mut all_volumes = AllVolumes::new();
     let mut grows = false;
     for (index, record) in outcome.records.groups.clone() {
@@ -46,6 +47,7 @@ pub(super) fn decide_topology(
         if record.state == GroupState::Removing && empty {
             continue;
         }
+
         let wanted = desired.replicas_per_group();
         let stops = decision
             .restart
@@ -78,12 +80,14 @@ pub(super) fn decide_topology(
                 next
             }
         };
+
         let addressed = replicas.max(pods).max(if record.state == GroupState::Removing { 0 } else { wanted });
         if replicas > current.unwrap_or(0) && !has_addresses(desired, index, replicas) {
             let message = format!("services of broker group {index} get their addresses");
             outcome.waiting.push(Waiting::pending("Creating", message));
             replicas = current.unwrap_or(0);
         }
+
         let volumes = group_volumes(desired, group);
         outcome.waiting.extend(volumes.waiting.clone());
         let permission = match record.state {
@@ -92,6 +96,7 @@ pub(super) fn decide_topology(
             GroupState::Active if desired.spec().stopped || decision.read_only.contains(&index) => READ_ONLY,
             GroupState::Active => READ_WRITE,
         };
+
         let stores = stores(desired, group, index, addressed, outcome);
         let volume = volumes.template.clone();
         let redirects = service_redirect::decide(desired, group, index, addressed, decision);
@@ -100,6 +105,7 @@ pub(super) fn decide_topology(
             .insert(index, GroupTopology { replicas, addressed, permission, stores, redirects, volume });
         all_volumes.insert(index, volumes);
     }
+
     (topology, all_volumes)
 }
 
@@ -113,6 +119,7 @@ fn for_elections(
     if !desired.is_controller_mode(index) || group.follows {
         return None;
     }
+
     let current = group.workload.replicas();
     if group.master() == GroupMaster::Vacant {
         // The first election waits for all members, and later ones for a member of the sync state set, even one that is
@@ -123,6 +130,7 @@ fn for_elections(
             .map_or(0, |last| last + 1);
         return Some((next.max(current).max(sync_set_size).max(desired.replicas_per_group()), None));
     }
+
     let master_stays = group.master().ordinal().is_some_and(|master| master < next);
     let min_in_sync_fits =
         desired.leading_controller().is_some_and(|(_, leader)| leader.min_in_sync_replicas <= next);
@@ -141,6 +149,7 @@ pub(super) fn stopped_replicas(
     let Some(group) = members.groups.get(&index) else { return 0 };
     // Orphaned pods get their StatefulSet back first.
     let current = group.workload.set.map_or(group.workload.highest(), |set| set.replicas);
+
     if let Some(claim) = group.claims.values().find(|claim| claim.deleting) {
         let message = format!(
             "volume claim {} is being deleted and its messages are lost when its pod stops; copy its data first",
@@ -149,11 +158,13 @@ pub(super) fn stopped_replicas(
         outcome.waiting.push(Waiting::blocked("VolumeLost", message));
         return current;
     }
+
     let is_flushed =
         permission_since(desired, members, index, READ_ONLY).is_some() && group.slaves_caught_up();
     if current == 0 || is_flushed || !group.master_is_ready() {
         return 0;
     }
+
     let message = format!("broker group {index} stops accepting messages and its slaves catch up");
     outcome.waiting.push(Waiting::pending("Stopped", message));
     current
@@ -175,6 +186,7 @@ pub(super) fn name_server_topology(
         one_stays_ready: (0..full).any(|ordinal| workload.is_ready(ordinal)),
         now: desired.now,
     };
+
     let (mut topology, waits) = name_servers::decide(&servers);
     if desired.spec().stopped {
         topology.replicas = if members.has_brokers() { current.unwrap_or(0) } else { 0 };
@@ -182,6 +194,7 @@ pub(super) fn name_server_topology(
     } else if let Some(waits) = waits {
         outcome.waiting.push(Waiting::pending("ScalingIn", waits));
     }
+
     topology
 }
 
@@ -219,6 +232,7 @@ pub(super) fn stores(
     if desired.spec().brokers.storage.kind == StorageType::EmptyDir {
         return stores;
     }
+
     for ordinal in 0..addressed {
         let pod = desired.names.broker(index, ordinal);
         let configured = live_config::of_member(desired, index, ordinal, "expectedStoreId");
@@ -239,6 +253,7 @@ pub(super) fn stores(
         if let Some(expected) = identity::decide(&store) {
             stores.insert(ordinal, expected.to_owned());
         }
+
         let failure = match state {
             Some(StoreState::VolumeLost) => ("VolumeLost", "its volume is empty although it had a store"),
             Some(StoreState::StoreIdentityMismatch) => {
@@ -255,6 +270,7 @@ pub(super) fn stores(
             outcome.waiting.push(Waiting::blocked(failure.0, message));
         }
     }
+
     stores
 }
 
@@ -268,11 +284,13 @@ pub(super) fn is_discarded(desired: &Desired, group: &ObservedGroup, index: u32,
     let by_name = named
         .zip(discarded)
         .is_some_and(|(named, discarded)| named.split(',').any(|entry| entry.trim() == discarded));
+
     let replace = desired.spec().brokers.storage.on_lost_volume == LostVolume::Replace;
     let is_slave = group.master().role_of(ordinal) == Some(BrokerRole::Slave);
     let others =
         is_slave && (group.master_is_ready() || group.follows) && group.workload.others_ready(ordinal);
     let lost = group.store_state(ordinal) != Some(StoreState::StoreIdentityMismatch);
+
     by_name || (replace && others && lost)
 }
 

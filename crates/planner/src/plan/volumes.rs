@@ -101,6 +101,7 @@ pub(crate) fn decide(
         waiting,
         ..Volumes::default()
     };
+
     let (Some(size), Some(bytes)) = (&wanted.size, bytes(wanted.size.as_deref())) else { return keep(None) };
     if let Some(class) = class_that_cannot_grow(existing, bytes) {
         let message = format!(
@@ -109,6 +110,7 @@ pub(crate) fn decide(
         );
         return keep(Some(Waiting::blocked("ExpansionUnsupported", message)));
     }
+
     let is_lower = current.as_ref().is_some_and(|current| self::bytes(current.size.as_deref()) > Some(bytes));
     let mut patches = Vec::new();
     for claim in existing.bound() {
@@ -127,6 +129,7 @@ pub(crate) fn decide(
             patches.push((claim.name.clone(), patch));
         }
     }
+
     let is_wrong = |claim: &&&ObservedPvc| {
         let same_size = self::bytes(Some(&claim.requested)) == Some(bytes);
         // If admission changed the request, it would change the next one too.
@@ -140,6 +143,7 @@ pub(crate) fn decide(
     };
     let recreate_claims: Vec<String> =
         existing.claims.iter().filter(is_wrong).map(|claim| claim.name.clone()).collect();
+
     let same = |current: &VolumeTemplate| {
         self::bytes(current.size.as_deref()) == Some(bytes)
             && current.storage_class == wanted.storage_class
@@ -165,6 +169,7 @@ pub(crate) fn check_change(
     let conflict = |field, was: &Option<String>, requested: &Option<String>| {
         Some(manifest::volume_conflict(field, was.as_deref(), requested.as_deref())?.to_string())
     };
+
     let class = wanted.storage_class.as_ref();
     if current.storage_class != wanted.storage_class
         && existing.bound().any(|claim| !existing.has_class(claim, class))
@@ -172,12 +177,14 @@ pub(crate) fn check_change(
         let text = conflict("storageClassName", &current.storage_class, &wanted.storage_class)?;
         return Some(("InvalidSpec", text));
     }
+
     let before = bytes(current.size.as_deref())?;
     let size = bytes(wanted.size.as_deref())?;
     let blocks = |claim: &&ObservedPvc| {
         bytes(Some(&claim.requested)).is_some_and(|requested| requested > size) && !can_lower(claim, size)
     };
     let claim = existing.bound().find(blocks).filter(|_| before > size)?;
+
     let has = claim.capacity.as_ref().filter(|has| bytes(Some(has)) < bytes(Some(&claim.requested)));
     let text = match has {
         None => conflict("size", &current.size, &wanted.size)?,

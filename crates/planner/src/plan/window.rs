@@ -59,6 +59,7 @@ fn began_within(window: &RolloutWindow, now: Timestamp) -> Result<bool, String> 
     })?;
     let duration =
         parse_duration(&window.duration).ok_or_else(|| format!("{:?} {DURATION_FORM}", window.duration))?;
+
     let minutes = duration.as_secs().div_ceil(60).min(MAX_WINDOW_MINUTES);
     let minute = now.as_second().div_euclid(60);
     let began = (0..minutes).any(|back| {

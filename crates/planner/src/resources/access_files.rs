@@ -73,6 +73,7 @@ fn acl(security: &SecurityModes) -> String {
         AclPolicy::Deny => "deny",
         AclPolicy::Allow => "allow",
     };
+
     let modes = [("aclDefaultPolicy", policy), ("aclMode", security.acl.map_or("off", name))]
         .into_iter()
         .chain(security.quota_mode.map(|mode| ("quotaMode", name(mode))))
@@ -85,6 +86,7 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
     let security = &record.modes;
     let mut settings = BTreeMap::from([("tls.revision".to_owned(), record.revision.to_string())]);
     let mut put = |key: &str, value: &str| drop(settings.insert(format!("tls.{key}"), value.to_owned()));
+
     if security.internal != TlsMode::Disabled {
         let Keys { certificate, key, authorities } = MEMBER;
         put("internal.mode", mode_name(security.internal));
@@ -92,9 +94,11 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
         put("internal.keyPath", key);
         put("internal.trustCertPath", authorities);
     }
+
     if record.server.is_none() && security.listeners.is_empty() {
         return properties::text(&settings);
     }
+
     put("server.mode", mode_name(main_mode(desired, security, component)));
     put("server.certPath", SERVER.certificate);
     put("server.keyPath", SERVER.key);
@@ -103,6 +107,7 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
         put("server.need.client.auth", need);
         put("server.trustCertPath", SERVER.authorities);
     }
+
     let others =
         desired.spec().listeners.iter().map(|listener| &listener.name).filter(|name| *name != INTERNAL);
     let modes: Vec<String> =
@@ -110,6 +115,7 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
     if component == "namesrv" && !modes.is_empty() {
         put("server.listenerModes", &modes.join(","));
     }
+
     properties::text(&settings)
 }
 

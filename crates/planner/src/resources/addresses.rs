@@ -60,6 +60,7 @@ pub(crate) fn of_broker(
     let service = desired.names.broker_listener(group, ordinal, &listener.name);
     let listen = desired.ports(group).listen;
     let pod = || desired.observed.pods.iter().find(|pod| pod.name == desired.names.broker(group, ordinal));
+
     let found = match listener.kind {
         ListenerType::PodIP => Ok(Address { host: POD_IP_PLACEHOLDER.to_owned(), port: listen }),
         ListenerType::PodService => {
@@ -77,6 +78,7 @@ pub(crate) fn of_broker(
         // The host comes entirely from the template.
         ListenerType::Template => Ok(Address { host: String::new(), port: listener.port }),
     };
+
     advertised(listener.advertised.as_ref(), found, listener.port, &vars)
 }
 
@@ -95,6 +97,7 @@ pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Li
     if exists || listener.advertised.is_some() {
         return None;
     }
+
     let listeners = live_config::of_member(desired, group, ordinal, "listeners")?;
     let mut advertised_pairs = listeners.split(',').filter_map(|pair| pair.split_once('='));
     let (_, address) = advertised_pairs.find(|(name, _)| *name == listener.name)?;
@@ -121,6 +124,7 @@ pub(crate) fn node_port(
     let service = desired.observed.objects.get(&ObjectRef::new(Kind::Service, service));
     let port = service.and_then(|service| service.json.pointer("/spec/ports/0/nodePort")?.as_i64());
     let port = port.and_then(|port| i32::try_from(port).ok()).ok_or(Missing::NotYet)?;
+
     let (name, node) = node_of(desired, pod.ok_or(Missing::NotYet)?)?;
     let (host, kind) = match listener.node_port.address_type {
         AddressType::ExternalIP => (&node.external_ip, "ExternalIP"),
@@ -138,6 +142,7 @@ fn advertised(
     vars: &Vars,
 ) -> Result<Address, Missing> {
     let Some(pattern) = pattern else { return found };
+
     let host = match &pattern.host_template {
         Some(template) => fill(template, vars)?,
         None => found.clone()?.host,
@@ -151,6 +156,7 @@ fn advertised(
         }
         None => found.map_or(default_port, |found| found.port),
     };
+
     Ok(Address { host, port })
 }
 
@@ -177,6 +183,7 @@ impl Vars {
             let (name, node) = node_of(desired, pod)?;
             node.zone.clone().ok_or_else(|| Missing::Zone { node: name.to_owned() })
         });
+
         let values = vec![
             ("{cluster}", Ok(desired.names.cluster.clone())),
             ("{group}", group.map(|group| group.to_string()).ok_or(Missing::NotYet)),

@@ -34,6 +34,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             objects.push(master(desired, *group));
         }
     }
+
     objects
 }
 
@@ -68,6 +69,7 @@ fn pod_service(
     let name = desired.names.broker_listener(group, ordinal, &listener.name);
     let redirect = redirect.filter(|_| can_redirect(listener));
     let selector = pod_selector(desired, desired.names.broker(group, redirect.unwrap_or(ordinal)));
+
     let mut annotations = json!({});
     let part = Part::Group(group);
     let body = match listener.kind {
@@ -92,6 +94,7 @@ fn pod_service(
             balancer(&selector, ports.to_vec(), &listener.load_balancer)
         }
     };
+
     if redirect.is_some() {
         annotations[REDIRECTED_SINCE] =
             json!(redirected_since(desired, &name).unwrap_or(desired.now).to_string());
@@ -105,9 +108,11 @@ fn master(desired: &Desired, group: u32) -> Object {
     let before =
         || ordinal_of(child(desired, Kind::Service, &name)?.json["spec"]["selector"][POD_NAME].as_str()?);
     let master = desired.master(group).ordinal().or_else(before).unwrap_or(0);
+
     let Some(internal) = desired.internal() else {
         unreachable!("a validated manifest has a listener named {INTERNAL}")
     };
+
     let ports = both_ports(desired, group, internal).to_vec();
     let body = cluster_ip(&pod_selector(desired, desired.names.broker(group, master)), ports, false);
     object(desired, Part::Group(group), Kind::Service, &name, body)

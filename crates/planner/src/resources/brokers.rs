@@ -49,6 +49,7 @@ pub(super) fn with_volumes(
             .is_array()
             .then(|| volumes::request(volume, desired.observed.storage_classes.known())),
     };
+
     let annotations = request.map_or(json!({}), |request| json!({ REQUESTED: request }));
     annotated(desired, part, Kind::StatefulSet, name, annotations, body)
 }
@@ -61,6 +62,7 @@ pub(crate) fn template(desired: &Desired, group: u32) -> Value {
     let mut annotations =
         Vec::from_iter(desired.is_controller_mode(group).then_some((CONTROLLER_MODE, "true")));
     annotations.extend(secrets.as_deref().map(|hash| (ARCHIVE_SECRETS, hash)));
+
     pod::build(
         desired,
         Pod {
@@ -80,6 +82,7 @@ fn broker_container(desired: &Desired, group: u32) -> Value {
     let ports = desired.ports(group);
     let secrets = secret_mounts(desired.spec());
     let secrets = secrets.iter().map(|mount| (mount.volume.as_str(), mount.path.as_str()));
+
     container::build(
         desired,
         &Container {
@@ -140,6 +143,7 @@ fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
     let static_config = static_config::group(desired, group).reference.name;
     let mut volumes = settings_volumes(desired, &static_config, &desired.names.live_config(group));
     volumes.extend(secret_mounts(desired.spec()).iter().map(SecretMount::pod_volume));
+
     let storage = &desired.spec().brokers.storage;
     if storage.kind == StorageType::EmptyDir {
         let mut dir = json!({});
@@ -148,6 +152,7 @@ fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
         }
         volumes.push(json!({ "name": DATA, "emptyDir": dir }));
     }
+
     volumes
 }
 
@@ -171,15 +176,18 @@ pub(super) fn claim_template(
             "resources": { "requests": { "storage": volume.size } },
         },
     });
+
     if let Some(record) = volumes::common_metadata_record(desired) {
         claim["metadata"]["annotations"][COMMON_METADATA] = json!(record);
     }
     add_common_metadata(&mut claim, desired.spec().common_metadata.as_ref());
+
     if let Some(class) = &volume.storage_class {
         claim["spec"]["storageClassName"] = json!(class);
     }
     if let Some(class) = &volume.attributes_class {
         claim["spec"]["volumeAttributesClassName"] = json!(class);
     }
+
     claim
 }

@@ -20,6 +20,7 @@ use crate::resources::child::annotated;
 pub(crate) fn names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {
     let tls = desired.spec().tls.as_ref();
     let mut hosts = own_names(desired, topology);
+
     let short = [format!(".{}", desired.names.namespace), format!(".{}.svc", desired.names.namespace)];
     match tls
         .and_then(|tls| tls.certificate.as_ref())
@@ -33,6 +34,7 @@ pub(crate) fn names(desired: &Desired, topology: &Topology) -> BTreeSet<String> 
         }),
         InternalNames::None => hosts.clear(),
     }
+
     hosts.extend(tls.into_iter().flat_map(alternative_names));
     hosts
 }
@@ -52,6 +54,7 @@ fn own_names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {
     if desired.spec().master_service.enabled {
         services.extend(topology.groups.keys().map(|group| names.master_service(*group)));
     }
+
     let mut hosts = BTreeSet::new();
     for service in services {
         let qualified = format!("{service}.{}", names.namespace);
@@ -61,6 +64,7 @@ fn own_names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {
     }
     let headless = [names.name_servers_headless(), names.brokers_headless(), names.controllers_headless()];
     hosts.extend(headless.map(|service| names.pod_host("*", &service)));
+
     for (listener, port) in desired.listeners() {
         let brokers = topology.groups.iter().flat_map(|(group, group_topology)| {
             (0..group_topology.addressed).map(|ordinal| of_broker(desired, *group, ordinal, listener))
@@ -69,6 +73,7 @@ fn own_names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {
             name_servers.clone().map(|ordinal| endpoints::of_name_server(desired, ordinal, listener, port));
         hosts.extend(brokers.chain(of_name_servers).flatten().map(|address| address.host));
     }
+
     hosts.retain(|host| host != POD_IP_PLACEHOLDER && host.is_ascii());
     hosts
 }
@@ -79,16 +84,19 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Option<Object> {
     let issuer = tls.issuer.issuer_ref.as_ref()?;
     let name = desired.names.certificate();
     let request = tls.certificate.clone().unwrap_or_default();
+
     let mut annotations = json!({});
     if !tls.alternative_names.is_empty() || request.internal_names != InternalNames::All {
         annotations[NAME_SETTINGS] = json!(hash8(&json!([tls.alternative_names, request.internal_names])));
     }
+
     let wanted = names(desired, topology);
     let requested = requested_hosts(desired, &name, &annotations);
     // A node's address is unknown while its pod restarts. Keep the old hosts to avoid reissuing the certificate twice.
     let hosts = if wanted.is_subset(&requested) { requested } else { wanted };
     let (addresses, hosts): (Vec<String>, Vec<String>) =
         hosts.into_iter().partition(|host| host.parse::<IpAddr>().is_ok());
+
     let (algorithm, size) = match request.key_type {
         KeyType::Ecdsa256 => ("ECDSA", 256),
         KeyType::Ecdsa384 => ("ECDSA", 384),
@@ -107,6 +115,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Option<Object> {
         "privateKey": { "algorithm": algorithm, "size": size, "encoding": "PKCS8", "rotationPolicy": "Always" },
         "usages": ["digital signature", "server auth"],
     });
+
     let own_name = (request.internal_names == InternalNames::All).then(|| desired.names.name_servers());
     let optional = [
         ("commonName", json!(request.common_name.or(own_name))),
@@ -116,6 +125,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Option<Object> {
     for (field, value) in optional.into_iter().filter(|(_, value)| !is_empty(value)) {
         spec[field] = value;
     }
+
     Some(annotated(desired, Part::Cluster, Kind::Certificate, &name, annotations, json!({ "spec": spec })))
 }
 

@@ -70,6 +70,7 @@ pub(crate) fn kept_with_volumes(desired: &Desired, mut object: Object) -> Object
             *known = claim;
         }
     }
+
     let Some(owners) =
         object.json["metadata"]["ownerReferences"].as_array_mut().filter(|_| !first.is_empty())
     else {

@@ -23,6 +23,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
             data.insert(key.to_owned(), value);
         }
     };
+
     put("namesrvAddr", found.name_servers);
     put("namesrvAddr.ips", found.name_server_ips);
     put(SERVER.authorities, authorities(desired));
@@ -32,6 +33,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
     for (listener, addresses) in found.by_listener {
         put(&format!("namesrvAddr.{listener}"), Some(addresses.join(";")));
     }
+
     let name = desired.names.client_config();
     object(desired, Part::Cluster, Kind::ConfigMap, &name, json!({ "data": data }))
 }
@@ -44,6 +46,7 @@ fn authorities(desired: &Desired) -> Option<String> {
         let config = child(desired, Kind::ConfigMap, &desired.names.client_config())?;
         config.json["data"][SERVER.authorities].as_str().map(str::to_owned)
     };
+
     match secret.filter(|secret| secret.json["type"].is_string()) {
         Some(secret) => text(&secret.json, SERVER.authorities),
         None => published(),

@@ -29,6 +29,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
     ];
     let mut mounts = vec![DOCUMENTS, access_files::MOUNT];
     let mut mounted = Vec::new();
+
     if desired.spec().acl.is_enforced() {
         args.push("--login=users".to_owned());
         if let Some(header) = header {
@@ -46,6 +47,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
         mounts.push(LOGIN);
         args.push(format!("--password-file={}/{CONSOLE_PASSWORD}", LOGIN.1));
     }
+
     let ports = vec![(PORT.0.to_owned(), PORT.1)];
     let container = Container {
         component: spec.role.as_str(),
@@ -59,6 +61,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
     for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
         container[probe]["httpGet"] = json!({ "path": "/healthz", "port": PORT.0, "scheme": "HTTP" });
     }
+
     Workload { container, volumes, mounted, grace_s: GRACE_S }
 }
 
@@ -67,12 +70,14 @@ fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<Stri
     let names = &desired.names;
     let service = names.stateless(spec.role);
     let namespace = &names.namespace;
+
     let mut args = ["console", "-n", name_servers].map(str::to_owned).to_vec();
     args.push(format!("--listen=0.0.0.0:{}", PORT.1));
     args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));
     args.push(format!("--member-tls={MOUNT_PATH}/{CONSOLE_TLS}"));
     // With access control, the console has no user of its own to sign sampling requests.
     args.extend((!desired.spec().acl.enabled).then(|| "--sample".to_owned()));
+
     let own = [
         format!("{service}.{namespace}"),
         format!("{service}.{namespace}.svc"),
@@ -80,6 +85,7 @@ fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<Stri
         service,
     ];
     args.extend(own.iter().chain(&console.hosts).map(|host| format!("--host={host}")));
+
     args.extend(console.read_only.then(|| "--read-only".to_owned()));
     args.extend(
         console.service_account_name.is_some().then(|| format!("--kubernetes={namespace}/{}", names.cluster)),

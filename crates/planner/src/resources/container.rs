@@ -49,6 +49,7 @@ pub(super) fn build(desired: &Desired, container: &Container) -> Value {
             .map(|(name, dir)| json!({ "name": name, "mountPath": dir }))
             .collect::<Vec<_>>(),
     });
+
     let Resources { requests, limits } = container.resources;
     for (name, amounts) in [("requests", requests), ("limits", limits)] {
         if !amounts.is_empty() {
@@ -62,6 +63,7 @@ fn image(desired: &Desired, container: &Container) -> String {
     if let Some(image) = container.image {
         return image.to_owned();
     }
+
     let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.observed.operator.image_prefix);
     // An image tag cannot contain the `+` of `+build`.
     let tag = desired.version_of(container.component).replace('+', "_");

@@ -22,6 +22,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let (Some(spec), Some(topology)) = (desired.spec().controllers_in_effect(), &topology.controllers) else {
         return Vec::new();
     };
+
     let part = Part::Controllers;
     let names = &desired.names;
     // Controllers become ready by connecting to each other, so they need DNS names before they are ready.
@@ -30,6 +31,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let service_name = names.controllers_headless();
     let set =
         stateful_set(desired, part, topology.replicas, &service_name, template(desired, spec), Some(claim));
+
     vec![
         object(desired, part, Kind::Service, &service_name, service),
         static_config::controllers(desired),
@@ -50,6 +52,7 @@ pub(crate) fn template(desired: &Desired, spec: &Controllers) -> Value {
         resources: &spec.resources,
     };
     let static_config = static_config::controllers(desired).reference.name;
+
     pod::build(
         desired,
         Pod {

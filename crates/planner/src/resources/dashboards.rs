@@ -17,12 +17,14 @@ pub(super) fn build(desired: &Desired) -> Option<Object> {
     if !desired.spec().monitoring.dashboards.enabled {
         return None;
     }
+
     let cluster = &desired.names.cluster;
     let namespace = &desired.names.namespace;
     // A cluster-wide sidecar puts the files of all namespaces into one directory.
     let file = format!("gantry-{namespace}-{cluster}.json");
     let features = [("_archive_", desired.uses_archive()), ("_mqtt_", desired.spec().gateway.enabled)];
     let unused = Vec::from_iter(features.into_iter().filter(|(_, is_used)| !is_used).map(|(infix, _)| infix));
+
     let body = json!({ "data": { file: dashboard(cluster, namespace, &unused) } });
     let mut object = object(desired, Part::Cluster, Kind::ConfigMap, &desired.names.dashboards(), body);
     object.json["metadata"]["labels"][LABEL] = json!("1");
@@ -35,6 +37,7 @@ fn dashboard(cluster: &str, namespace: &str, unused: &[&str]) -> String {
     let mut dashboard: Value = serde_json::from_str(DASHBOARD).expect("a test reads the file");
     dashboard["uid"] = json!(format!("gantry-{}", hash8(&json!([namespace, cluster]))));
     dashboard["title"] = json!(format!("Gantry cluster {namespace}/{cluster}"));
+
     for variable in dashboard["templating"]["list"].as_array_mut().into_iter().flatten() {
         let chosen = match variable["name"].as_str() {
             Some("namespace") => namespace,
@@ -43,6 +46,7 @@ fn dashboard(cluster: &str, namespace: &str, unused: &[&str]) -> String {
         };
         variable["current"] = json!({ "text": chosen, "value": chosen });
     }
+
     if let Some(panels) = dashboard["panels"].as_array_mut() {
         panels.retain(|panel| !unused.iter().any(|infix| panel["targets"].to_string().contains(infix)));
     }

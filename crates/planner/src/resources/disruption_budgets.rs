@@ -16,6 +16,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().pod_disruption_budget.enabled {
         return Vec::new();
     }
+
     let names = &desired.names;
     let of = |part: Part| json!({ "matchLabels": desired.selector(part) });
     let mut wanted = Vec::new();
@@ -23,10 +24,12 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if desired.effective.name_servers.replicas > 1 {
         wanted.push((Part::NameServers, names.name_servers(), of(Part::NameServers)));
     }
+
     let minority = topology.controllers.as_ref().map_or(0, |controllers| controllers.peers / 2);
     if minority > 0 {
         wanted.push((Part::Controllers, names.controllers(), of(Part::Controllers)));
     }
+
     let replicas = desired.replicas_per_group();
     let groups = u32::try_from(topology.groups.len()).unwrap_or(u32::MAX);
     if desired.spec().brokers.rollout.max_groups_in_parallel > 1 || every_group_has_a_spare(desired, topology)
@@ -36,6 +39,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     } else if replicas.saturating_mul(groups) > 1 {
         wanted.push((Part::Brokers, names.brokers(), without_hidden_groups(topology, of(Part::Brokers))));
     }
+
     let budget = |(part, name, selector): (Part, String, Value)| {
         let body = json!({ "spec": {
             "maxUnavailable": if part == Part::Controllers { minority } else { 1 },

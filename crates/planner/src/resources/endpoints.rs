@@ -21,10 +21,12 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
         Some(Address { host, port }.to_string())
     };
     let ips: Vec<String> = (0..listed).filter_map(address).collect();
+
     let needs_tls = desired.internal().is_some_and(|listener| listener.tls.mode == TlsMode::Required);
     let gateway = |[plain, tls]: [stateless::Port; 2]| {
         stateless::endpoint(desired, Stateless::Gateway, if needs_tls { tls } else { plain })
     };
+
     Endpoints {
         name_servers: Some((0..listed).map(short).collect::<Vec<_>>().join(";")),
         name_server_ips: (!ips.is_empty()).then(|| ips.join(";")),
@@ -66,6 +68,7 @@ pub(crate) fn of_name_server(
     let names = &desired.names;
     let service = names.name_server_listener(ordinal, &listener.name);
     let pod = desired.observed.pods.iter().find(|pod| pod.name == names.name_server(ordinal));
+
     let found = match listener.kind {
         ListenerType::NodePort => node_port(desired, pod, &service, listener)?,
         ListenerType::LoadBalancer => Address { host: balancer_host(desired, &service)?, port },
@@ -74,6 +77,7 @@ pub(crate) fn of_name_server(
             Address { host, port }
         }
     };
+
     // A host template with `{group}` applies only to brokers, as does the port template.
     let pattern = listener.advertised.as_ref().and_then(|pattern| pattern.host_template.as_ref());
     let host = pattern.and_then(|host| fill(host, &Vars::of_name_server(desired, ordinal)).ok());

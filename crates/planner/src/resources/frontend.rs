@@ -50,10 +50,12 @@ pub(super) fn workload(
         mounts: vec![("static", "/etc/gantry/static"), access_files::MOUNT],
         resources: spec.resources,
     };
+
     let files = BTreeMap::from([(file, properties::text(&settings))]);
     let config = config_map(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), files);
     let shutdown_ms: u64 =
         SHUTDOWN.iter().filter_map(|(key, _)| settings.get(*key)?.parse::<u64>().ok()).sum();
+
     Workload {
         container: container::build(desired, &container),
         volumes: vec![
@@ -84,6 +86,7 @@ fn settings(
     SHUTDOWN.iter().for_each(|(key, default)| put(&mut settings, key, default));
     settings.extend(given.clone());
     settings.extend(access_files::settings(access_files::FRONTENDS));
+
     put(&mut settings, "bindAddress", "0.0.0.0");
     put(&mut settings, "healthPort", HEALTH);
     for (key, port) in KEYS.iter().filter(|(_, port)| ports(role).contains(port)) {

@@ -65,6 +65,7 @@ pub(super) fn build(
     let file = |ordinal| (desired.names.broker(group, ordinal), settings(desired, topology, group, ordinal));
     let files: Files = (0..group_topology.addressed).map(file).collect();
     let before = before(observed, &files);
+
     let annotations = json!({
         PERMISSION_CHANGED_AT: since(desired, observed, PERMISSION_CHANGED_AT, same("brokerPermission", &files, &before)),
         NAME_SERVERS_CHANGED_AT: since(desired, observed, NAME_SERVERS_CHANGED_AT, same("namesrvAddr", &files, &before)),
@@ -82,10 +83,12 @@ pub(super) fn controllers(desired: &Desired, topology: &ControllerTopology) -> O
         .as_ref()
         .map(|wanted| manifest::controller(effective, wanted))
         .unwrap_or_default();
+
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
     put("controllerPeers", controllers::addresses(desired, topology.peers));
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
     put("minInSyncReplicas", topology.min_in_sync_replicas.to_string());
+
     let files: Files = (0..topology.addressed)
         .map(|ordinal| (desired.names.controller(ordinal), settings.clone()))
         .collect();
@@ -126,9 +129,11 @@ fn fixed_mode_settings(desired: &Desired, group: u32, members: u32) -> (String, 
 fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) -> BTreeMap<String, String> {
     let mut settings = broker(desired, group, ordinal);
     settings.retain(|key, _| is_live(key));
+
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
     put("namesrvAddr", endpoints::for_brokers(desired, topology.name_servers.listed));
+
     let name_servers = &desired.spec().name_servers;
     if !name_servers.external.is_empty() {
         put("externalNamesrvAddr", name_servers.external.join(";"));
@@ -139,6 +144,7 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
     if name_servers.external_access == ExternalAccess::ReadWrite {
         put("externalPermission", READ_WRITE.to_string());
     }
+
     if desired.needs_migration(group) {
         let members = topology.groups.get(&group).map_or(1, |group| group.replicas);
         let (role, acks) = fixed_mode_settings(desired, group, members);
@@ -149,6 +155,7 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
     } else if let Some(of_controllers) = &topology.controllers {
         put("controllerAddr", controllers::addresses(desired, of_controllers.addressed));
     }
+
     let mut listeners = Vec::new();
     for listener in &desired.spec().listeners {
         let Ok(address) = addresses::of_broker(desired, group, ordinal, listener) else { continue };
@@ -159,12 +166,14 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
         listeners.push(format!("{}={address}", listener.name));
     }
     put("listeners", listeners.join(","));
+
     if let Some(group_topology) = topology.groups.get(&group) {
         put("brokerPermission", group_topology.permission.to_string());
         if let Some(store) = group_topology.stores.get(&ordinal) {
             put("expectedStoreId", store.clone());
         }
     }
+
     settings.extend(crate::archive::settings(desired, &topology.archive, group, ordinal));
     settings
 }
@@ -218,6 +227,7 @@ fn revision(desired: &Desired, files: &Files, before: &Files) -> u64 {
         before.get(pod) == Some(&with_revision)
     });
     let applied = files.keys().filter_map(|pod| applied_revision(desired, pod)).max();
+
     match old {
         Some(old) if unchanged && applied.is_none_or(|applied| applied <= old) => old,
         old => next_revision(old.max(applied), u64::try_from(desired.now.as_second()).unwrap_or(0)),

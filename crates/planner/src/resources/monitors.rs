@@ -19,6 +19,7 @@ pub(super) fn build(desired: &Desired) -> Vec<Object> {
     if !desired.observed.operator.monitoring_kinds {
         return Vec::new();
     }
+
     let monitoring = &desired.spec().monitoring;
     let mut objects = Vec::new();
     if monitoring.pod_monitor.enabled {
@@ -30,10 +31,12 @@ pub(super) fn build(desired: &Desired) -> Vec<Object> {
         } });
         objects.push(labelled(desired, Kind::PodMonitor, body, &monitoring.pod_monitor.labels));
     }
+
     if monitoring.prometheus_rule.enabled {
         let body = json!({ "spec": { "groups": [{ "name": "gantry", "rules": alerts(desired) }] } });
         objects.push(labelled(desired, Kind::PrometheusRule, body, &monitoring.prometheus_rule.labels));
     }
+
     objects
 }
 
@@ -190,6 +193,7 @@ fn alerts(desired: &Desired) -> Value {
             summary,
         }
     }));
+
     let known = [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
     alerts.push(Alert {
         name: "GantryBrokerFault",
@@ -200,6 +204,7 @@ fn alerts(desired: &Desired) -> Value {
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain",
     });
     alerts.extend(access_alerts(desired));
+
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
     if !desired.spec().stopped {
         alerts.push(none_ready("GantryNoNameServer", "NoNameServer", &ready(&name_servers), &summary));
@@ -216,9 +221,11 @@ fn alerts(desired: &Desired) -> Value {
             alerts.extend(mqtt::alerts(namespace, &brokers, &pods));
         }
     }
+
     if desired.uses_archive() {
         archive::adapt(desired, &brokers, &mut alerts);
     }
+
     alerts.into_iter().map(|alert| alert.json(desired)).collect()
 }
 
@@ -230,6 +237,7 @@ fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
         SERVERS.into_iter().filter(|role| *role != "gateway" || desired.spec().gateway.enabled),
     );
     let pods = format!("namespace=\"{namespace}\",pod=~\"{cluster}-({})-.+\"", servers.join("|"));
+
     let expiring = desired.spec().tls.is_some().then(|| Alert {
         name: "GantryCertificateExpiring",
         reason: "Expiring",
@@ -241,6 +249,7 @@ fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
         ),
         summary: "the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}",
     });
+
     let wrong_signatures = desired.spec().acl.enabled.then(|| Alert {
         name: "GantryWrongSignatures",
         reason: "WrongSignatures",
@@ -251,6 +260,7 @@ fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
         ),
         summary: "requests keep arriving with a wrong password",
     });
+
     // A user can have quotas in a cluster that has no defaults.
     let quota_exceeded = desired.spec().acl.enabled.then(|| Alert {
         name: "GantryQuotaExceeded",
@@ -262,6 +272,7 @@ fn access_alerts(desired: &Desired) -> Vec<Alert<'static>> {
         ),
         summary: "user {{ $labels.user }} keeps being rejected by its quota {{ $labels.quota }}",
     });
+
     expiring.into_iter().chain(wrong_signatures).chain(quota_exceeded).collect()
 }
 
@@ -323,11 +334,13 @@ fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Opti
         Some(&desired.spec().brokers.group_name_template).filter(|name| name.contains("{group}"))?;
     let names =
         template.replace("{cluster}", cluster).replace("{letter}", "[a-z]+").replace("{group}", "([0-9]+)");
+
     let known =
         format!("gantry_controller_group_epoch{{namespace=\"{namespace}\",pod=~\"{controllers}\"}} > 0");
     let by_index = |epochs: &str, label: &str, pattern: &str| {
         format!("max by (index) (label_replace({epochs}, \"index\", \"$1\", \"{label}\", \"{pattern}\"))")
     };
+
     Some(Alert {
         name: "GantryControllerStateLost",
         reason: "StateLost",
@@ -380,6 +393,7 @@ fn gateway_alerts(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 
     let rate = |name, more| format!("sum by (pod) (rate({}[5m]))", metric(name, more));
     let failed = rate("send_failures_total", "");
     let stored = rate("messages_total", ",direction=\"in\"");
+
     [
         none_ready(
             "GantryNoGateway",
@@ -423,6 +437,7 @@ impl Alert<'_> {
         let namespace = &desired.names.namespace;
         let page = desired.spec().monitoring.prometheus_rule.runbook_url.as_deref().unwrap_or(reasons::PAGE);
         let reason = reasons::reason(self.reason).expect("every alert's reason has a troubleshooting entry");
+
         json!({
             "alert": self.name,
             "expr": self.expression,

@@ -24,6 +24,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         make(&names.name_servers_headless(), headless(&all, ports(desired))),
         make(&names.name_servers(), cluster_ip(&all, ports(desired), false)),
     ];
+
     for ordinal in 0..topology.name_servers.addressed {
         let selector = pod_selector(desired, desired.names.name_server(ordinal));
         objects.push(make(&names.name_server(ordinal), cluster_ip(&selector, ports(desired), false)));
@@ -31,6 +32,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             desired.listeners().filter_map(|(listener, port)| external(desired, ordinal, listener, port));
         objects.extend(outside);
     }
+
     objects
 }
 
@@ -39,6 +41,7 @@ fn external(desired: &Desired, ordinal: u32, listener: &Listener, own_port: i32)
     let selector = pod_selector(desired, desired.names.name_server(ordinal));
     let port = port("remoting", own_port, own_port);
     let mut annotations = json!({});
+
     let mut body = match listener.kind {
         ListenerType::NodePort => node_port(&selector, port, None),
         ListenerType::LoadBalancer => {
@@ -50,6 +53,7 @@ fn external(desired: &Desired, ordinal: u32, listener: &Listener, own_port: i32)
         ListenerType::Template => cluster_ip(&selector, vec![port], false),
         ListenerType::PodIP | ListenerType::PodService | ListenerType::HostNetwork => return None,
     };
+
     body["spec"]["publishNotReadyAddresses"] = false.into();
     Some(annotated(desired, Part::NameServers, Kind::Service, &name, annotations, body))
 }

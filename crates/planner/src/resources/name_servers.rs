@@ -43,6 +43,7 @@ pub(crate) fn template(desired: &Desired) -> Value {
             resources: &spec.resources,
         },
     );
+
     pod::build(
         desired,
         Pod {
@@ -80,6 +81,7 @@ pub(super) fn stateful_set(
         "revisionHistoryLimit": 3,
         "template": template,
     } });
+
     if let Some(claim) = claim {
         body["spec"]["persistentVolumeClaimRetentionPolicy"] =
             json!({ "whenDeleted": "Retain", "whenScaled": "Retain" });

@@ -27,12 +27,14 @@ fn name_servers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
     let own_pods =
         with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
+
     let mut rules: Vec<Value> = Vec::new();
     for (listener, port) in desired.listeners() {
         let peers = peers(&listener.network_policy_peers, &own_pods);
         rules.push(rule(&[port], peers));
     }
     rules.push(rule(&[HEALTH], Vec::new()));
+
     policy(desired, Part::NameServers, &desired.names.name_servers(), rules)
 }
 
@@ -45,6 +47,7 @@ fn controllers(desired: &Desired) -> Object {
     let mut own_pods = vec![pods(Part::Brokers), pods(Part::Controllers)];
     let console = desired.spec().stateless_in_effect().find(|spec| spec.role == Stateless::Console);
     own_pods.extend(console.map(|spec| pods(Part::Stateless(spec.role))));
+
     let rules = vec![
         rule(&[CONTROLLER], peers(given, &own_pods)),
         rule(&[ADMIN], vec![operator(desired)]),
@@ -58,6 +61,7 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     let Ports { listen, ha, health, admin } = desired.ports(group);
     let part = Part::Group(group);
     let own_group = json!({ "podSelector": { "matchLabels": desired.selector(part) } });
+
     let listeners = &desired.spec().listeners;
     let anyone = listeners.iter().any(|listener| listener.network_policy_peers.is_empty());
     let given: Vec<_> = listeners.iter().flat_map(|listener| listener.network_policy_peers.clone()).collect();
@@ -66,6 +70,7 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     } else {
         peers(&given, &with_stateless(desired, vec![own_group.clone(), operator(desired)]))
     };
+
     let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
     let rules = vec![
         rule(&of_clients, clients),

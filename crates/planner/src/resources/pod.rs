@@ -43,6 +43,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         "containers": [pod.container],
         "volumes": pod.volumes,
     });
+
     if pod.part == Part::Stateless(Stateless::Console)
         && let Some(account) = &desired.spec().console.service_account_name
     {
@@ -54,6 +55,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
             spec["securityContext"][id] = json!(NON_ROOT_ID);
         }
     }
+
     let secrets = pull_secrets(desired);
     if !secrets.is_empty() {
         spec["imagePullSecrets"] = json!(secrets);
@@ -63,6 +65,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         spec["dnsPolicy"] = json!("ClusterFirstWithHostNet");
     }
     scheduling::add(desired, pod.part, pod.scheduling, &mut spec);
+
     let mut template = json!({ "metadata": { "labels": desired.labels(pod.part) }, "spec": spec });
     for (name, text) in pod.annotations {
         template["metadata"]["annotations"][name] = json!(text);
@@ -75,6 +78,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         // Validation has already rejected templates that cannot be merged.
         template = pod_template::merge(&template, patch).unwrap_or(template);
     }
+
     let hash = hash(&template);
     template["metadata"]["annotations"][TEMPLATE_HASH] = json!(hash);
     template
@@ -89,6 +93,7 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
     if let Some(requested) = observed.cluster.annotations.get(RESTART) {
         return Some(requested);
     }
+
     let (kind, set) = match part {
         Part::Group(group) => (Kind::StatefulSet, desired.names.group(group)),
         Part::Controllers => (Kind::StatefulSet, desired.names.controllers()),
@@ -98,6 +103,7 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
     if let Some(set) = child(desired, kind, &set) {
         return set.json.pointer("/spec/template/metadata/annotations")?.get(RESTART)?.as_str();
     }
+
     let selector = desired.selector(part);
     let of_part = |pod: &&ObservedPod| selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value));
     let last = observed.pods.iter().filter(of_part).max_by_key(|pod| pod.created)?;

@@ -17,6 +17,7 @@ pub(super) fn merge(template: &Value, patch: &Json) -> Result<Value, String> {
         |value: Value| serde_json::from_value::<PodTemplateSpec>(value).map_err(|error| error.to_string());
     let mut merged = read(template.clone())?;
     merged.merge_from(read(Value::Object(patch.clone()))?);
+
     let mut json = json!(merged);
     // The template hash is computed after the merge, so drop any value from the patch.
     if let Some(annotations) = json.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {

@@ -18,11 +18,13 @@ pub(super) fn add(desired: &Desired, part: Part, scheduling: &Scheduling, spec: 
     if affinity != json!({}) {
         spec["affinity"] = affinity;
     }
+
     let mut spread = zone_spread(scheduling.zone_spread, &selector);
     spread.extend(scheduling.topology_spread_constraints.iter().map(|constraint| json!(constraint)));
     if !spread.is_empty() {
         spec["topologySpreadConstraints"] = json!(spread);
     }
+
     if !scheduling.node_selector.is_empty() {
         spec["nodeSelector"] = json!(scheduling.node_selector);
     }
@@ -58,12 +60,14 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
         }
         Spread::Disabled => {}
     }
+
     if matches!(part, Part::Group(_)) && scheduling.anti_affinity != Spread::Disabled {
         // Otherwise the slaves of all groups could be scheduled on one node.
         let all = json!({ "labelSelector": { "matchLabels": desired.selector(Part::Brokers) }, "topologyKey": HOST });
         let term = json!({ "weight": ALL_BROKERS_WEIGHT, "podAffinityTerm": all });
         push(&mut affinity, "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution", term);
     }
+
     let zones = zones(part, &scheduling.zones);
     if !zones.is_empty() {
         require_zones(&mut affinity, &zones);
@@ -98,6 +102,7 @@ fn require_zones(affinity: &mut Value, zones: &[String]) {
     if terms.as_array().is_none_or(Vec::is_empty) {
         *terms = json!([{}]);
     }
+
     for term in terms.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
         let expressions = term.entry("matchExpressions").or_insert_with(|| json!([]));
         if let Some(expressions) = expressions.as_array_mut() {

@@ -43,6 +43,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             ),
             Stateless::Console => console::workload(desired, &spec, &name_servers),
         };
+
         // New gateways wait for their home group. Running ones continue.
         let is_running = child(desired, Kind::Deployment, &desired.names.stateless(spec.role))
             .is_some_and(|observed| observed.json["spec"]["replicas"] != 0);
@@ -51,12 +52,14 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             && topology.mqtt_home.is_none()
             && !topology.groups.is_empty();
         let replicas = if lacks_home && !is_running { 0 } else { replicas(desired, &spec) };
+
         objects.append(&mut workload.mounted);
         objects.push(service_of(desired, &spec));
         objects.extend(budget(desired, &spec));
         objects.push(deployment(desired, &spec, workload, replicas));
         objects.extend(autoscaler(desired, &spec));
     }
+
     objects
 }
 
@@ -87,6 +90,7 @@ fn service_of(desired: &Desired, spec: &StatelessSpec) -> Object {
     let given = spec.service.cloned().unwrap_or_default();
     let mut body = service::cluster_ip(&desired.selector(part), ports.collect(), false);
     body["spec"]["type"] = json!(given.kind);
+
     annotated(
         desired,
         part,
@@ -109,6 +113,7 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload, repli
         scheduling: spec.scheduling,
         template: spec.pod_template,
     };
+
     // With required anti-affinity, there may be no free node for a surge pod.
     let unavailable = i32::from(spec.scheduling.anti_affinity == Spread::Required);
     let body = json!({ "spec": {
@@ -117,6 +122,7 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload, repli
         "revisionHistoryLimit": 2,
         "template": pod::build(desired, pod),
     } });
+
     let mut deployment = of_role(desired, spec.role, Kind::Deployment, body);
     // Excluded from the hash, so that an autoscaler's change does not trigger a write.
     deployment.json["spec"]["replicas"] = json!(replicas);

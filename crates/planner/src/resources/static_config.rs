@@ -35,6 +35,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         .map(|(listener, port)| format!("{}={port}", listener.name))
         .collect();
     let warm_up = desired.validated.times().warm_up;
+
     let files = (0..MAX_NAME_SERVERS).map(|ordinal| {
         let mut settings = desired.effective.name_servers.config.clone();
         settings.extend(logging(desired));
@@ -54,6 +55,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         }
         (file_name(&desired.names.name_server(ordinal)), properties::text(&settings))
     });
+
     config_map(desired, Part::NameServers, &desired.names.name_servers(), files.collect())
 }
 
@@ -71,6 +73,7 @@ pub(super) fn controllers(desired: &Desired) -> Object {
         put(&mut settings, "listenPort", CONTROLLER);
         (file_name(&desired.names.controller(ordinal)), properties::text(&settings))
     });
+
     config_map(desired, Part::Controllers, &desired.names.controllers(), files.collect())
 }
 
@@ -79,6 +82,7 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
     let ports = desired.ports(group);
     let names = &desired.names;
     let fixed_master = GroupMaster::FIXED.ordinal().filter(|_| !desired.is_controller_mode(group));
+
     let files = (0..MAX_MEMBERS).map(|ordinal| {
         let mut settings = broker(desired, group, ordinal);
         settings.retain(|key, _| !is_live(key));
@@ -86,6 +90,7 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
         if !settings.contains_key("drainTimeoutMillis") {
             put(&mut settings, "drainTimeoutMillis", default_drain_ms(desired));
         }
+
         put(&mut settings, "adminPort", ports.admin);
         put(&mut settings, "adminTokenFile", format!("{INTERNAL_DIR}/token"));
         put(&mut settings, "bindAddress", "0.0.0.0");
@@ -93,6 +98,7 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
         put(&mut settings, "healthPort", ports.health);
         put(&mut settings, "listenPort", ports.listen);
         settings.extend(access_files::settings("broker"));
+
         if let Some(port) = desired.secure_port(group) {
             put(&mut settings, "secureListenPort", port);
         }
@@ -103,8 +109,10 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
             let master = names.pod_host(&names.broker(group, master), &names.brokers_headless());
             put(&mut settings, "haMasterAddress", format!("{master}:{}", ports.ha));
         }
+
         (file_name(&names.broker(group, ordinal)), properties::text(&settings))
     });
+
     config_map(desired, Part::Group(group), &names.group(group), files.collect())
 }
 

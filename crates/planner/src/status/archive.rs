@@ -24,6 +24,7 @@ pub(super) fn status(desired: &Desired, outcome: &Outcome) -> Option<ArchiveStat
     if outcome.archive.owner.is_empty() {
         return None;
     }
+
     let records = &outcome.records;
     let groups: Vec<_> = records.groups.keys().map(|index| group(desired, outcome, *index)).collect();
     let active = || {
@@ -36,6 +37,7 @@ pub(super) fn status(desired: &Desired, outcome: &Outcome) -> Option<ArchiveStat
     } else {
         ArchiveRole::Primary
     };
+
     let times = |time: fn(&ArchiveGroupStatus) -> &Option<String>| {
         active().map(|group| parse(time(group))).collect::<Option<Vec<_>>>().unwrap_or_default().into_iter()
     };
@@ -58,6 +60,7 @@ pub(super) fn report<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observ
         if follows { response.follows() } else { Some(*ordinal) == master && !response.follows() }
     });
     let reports = relevant.filter_map(|(ordinal, response)| Some((ordinal, response.archive.as_ref()?)));
+
     let rank = |(ordinal, report): &(u32, &ObservedArchive)| {
         (report.reason.unwrap_or(ArchiveReason::Standby), std::cmp::Reverse(report.stranded_bytes), *ordinal)
     };
@@ -73,6 +76,7 @@ fn group(desired: &Desired, outcome: &Outcome, index: u32) -> ArchiveGroupStatus
         served: outcome.archive.served.contains(&index),
         ..ArchiveGroupStatus::default()
     };
+
     let Some(report) = report(desired, index) else {
         // What was archived stays restorable while brokers restart.
         let restorable_from = before.restorable_from;
@@ -80,10 +84,12 @@ fn group(desired: &Desired, outcome: &Outcome, index: u32) -> ArchiveGroupStatus
         let kept = ArchiveGroupStatus { restorable_from, restorable_to, ..status.clone() };
         return if desired.spec().archive.is_some() { kept } else { status };
     };
+
     let interval = desired.spec().archive.as_ref().map(|archive| archive.interval()).unwrap_or_default();
     let lag = report.lag.filter(|lag| *lag > interval.max(IDLE_INTERVAL) + IDLE_INTERVAL);
     let is_catching_up = matches!(report.reason, Some(ArchiveReason::Backfilling | ArchiveReason::Restoring));
     let to_i64 = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+
     ArchiveGroupStatus {
         claim: report.claim.clone(),
         primary_site: report.primary_site.clone(),
@@ -130,11 +136,13 @@ fn missing_groups(desired: &Desired, outcome: &Outcome) -> Vec<String> {
         .filter(|index| desired.follows(**index))
         .filter_map(|index| report(desired, *index));
     let mut missing: BTreeSet<String> = reports.flat_map(|report| report.groups.iter().cloned()).collect();
+
     if missing.is_empty() {
         // Brokers stop reporting them when they begin to serve clients, and the messages are still missing then.
         let before = desired.observed.cluster.status.archive.iter();
         missing.extend(before.flat_map(|before| before.missing_groups.iter().cloned()));
     }
+
     // A copy may have another name than its source.
     missing.retain(|name| crate::plan::archive::index_of(name).is_none_or(|index| index >= records.next));
     missing.into_iter().collect()

@@ -39,12 +39,14 @@ pub(crate) fn conditions(
         ("Redundant", view.redundant()),
         ("StorageResized", view.storage_resized()),
     ];
+
     let pending = view.pending_change();
     all.extend(pending.map(|waiting| ("ChangePending", state("True", waiting.reason, &waiting.message))));
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
     all.extend(view.secured().map(|condition| ("Secured", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
     all.extend(view.archived().map(|condition| ("Archived", condition)));
+
     if desired.is_paused() {
         let text = "spec.paused is true: nothing is written; pods keep running";
         all.push(("Paused", state("True", "Requested", text)));
@@ -52,6 +54,7 @@ pub(crate) fn conditions(
     if desired.spec().stopped {
         all.push(("Stopped", state("True", "Requested", "spec.stopped is true: pods stop, volumes stay")));
     }
+
     let cluster = &desired.observed.cluster;
     let conditions = all.into_iter().map(|(kind, state)| {
         let mut condition = state.into_condition(kind, cluster, desired.now);
@@ -62,6 +65,7 @@ pub(crate) fn conditions(
         condition
     });
     let mut conditions: Vec<Condition> = conditions.collect();
+
     if let Some(cause) = &outcome.stuck {
         cause.add_to_conditions(desired, &mut conditions);
     }

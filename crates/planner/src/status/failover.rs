@@ -20,6 +20,7 @@ pub(super) fn controllers(
     outcome: &Outcome,
 ) -> Option<ControllersStatus> {
     desired.effective.controllers.as_ref()?;
+
     let leader = desired.leading_controller().map(|(ordinal, _)| ordinal);
     let member = |ordinal| {
         let response = desired.controller(ordinal);
@@ -40,6 +41,7 @@ pub(super) fn controllers(
             ready: is_healthy(desired, observed, ordinal),
         }
     };
+
     // The CRD allows at most five entries, even if the StatefulSet was scaled higher manually.
     let members: Vec<ControllerMember> =
         (0..observed.controllers.workload.replicas().min(5)).map(member).collect();
@@ -79,6 +81,7 @@ pub(super) fn lossy_failover(desired: &Desired, outcome: &Outcome) -> Option<Las
     let is_recent = |lossy: &LastFailover| {
         elected_s(lossy).is_some_and(|at| (desired.now.as_second() - at).abs() < LOSS_REPORTED_S)
     };
+
     before
         .into_iter()
         .chain(latest(desired, outcome, |last| last.possible_loss))
@@ -94,6 +97,7 @@ fn latest(
     let groups = outcome.records.groups.keys();
     let all = groups.filter_map(|group| Some((*group, desired.election(*group)?.last_failover.as_ref()?)));
     let (group, last) = all.filter(|(_, last)| wanted(last)).max_by_key(|(_, last)| last.elected_ms)?;
+
     let after = |time_ms: u64| format_duration(Duration::from_millis(time_ms.saturating_sub(last.missed_ms)));
     let at = i64::try_from(last.missed_ms).ok().and_then(|time_ms| Timestamp::from_millisecond(time_ms).ok());
     Some(LastFailover {

@@ -14,6 +14,7 @@ pub fn rejected_status(problems: &Problems, observed: &Observed, now: Timestamp)
     let texts: Vec<String> = problems.0.iter().map(ToString::to_string).collect();
     let text = texts.join("; ");
     let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
+
     let mut set_false = |kind: &str, reason: &'static str, message: String| {
         let updated = state("False", reason, message).into_condition(kind, &observed.cluster, now);
         match status.conditions.iter_mut().find(|condition| condition.kind == kind) {
@@ -23,6 +24,7 @@ pub fn rejected_status(problems: &Problems, observed: &Observed, now: Timestamp)
     };
     set_false("SpecAccepted", problems.reason().as_str(), text.clone());
     set_false("Ready", "InvalidSpec", format!("the running cluster is left unchanged: {text}"));
+
     status.observed_generation = Some(observed.cluster.generation);
     status.operator.version.clone_from(&observed.operator.version);
     status

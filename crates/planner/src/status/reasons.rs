@@ -1000,6 +1000,7 @@ const QUESTIONS: [(&str, &str); 15] = [
 /// Returns the troubleshooting page as Markdown.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
+
     for (condition, reasons) in REASONS {
         let question =
             QUESTIONS.iter().find(|(known, _)| known == condition).map_or("", |(_, question)| question);
@@ -1007,6 +1008,7 @@ pub fn page() -> String {
             reasons.iter().map(|reason| format!("[{reason}](#{})", reason.to_lowercase())).collect();
         let _ = writeln!(page, "| `{condition}` | {question} | {} |", links.join(", "));
     }
+
     page.push_str("\n## Reasons that need nothing\n\n| Reason | Meaning | Reported in |\n|---|---|---|\n");
     for reason in MANUAL.iter().filter(|reason| reason.action == NOTHING) {
         let name = reason.name;
@@ -1014,6 +1016,7 @@ pub fn page() -> String {
         let _ =
             writeln!(page, "| <a id=\"{}\"></a>{name} | {} | {places} |", name.to_lowercase(), reason.means);
     }
+
     for reason in MANUAL.iter().filter(|reason| reason.action != NOTHING) {
         let _ = write!(
             page,
@@ -1024,6 +1027,7 @@ pub fn page() -> String {
             reason.places()
         );
     }
+
     page
 }
 

@@ -49,6 +49,7 @@ pub(crate) fn find(desired: &Desired, observed: &ObservedMembers, waiting: &[Wai
     if desired.spec().stopped || desired.is_paused() || desired.observed.cluster.deleting {
         return None;
     }
+
     let groups = || observed.groups.values();
     let workloads = || {
         [&observed.name_servers, &observed.controllers.workload]
@@ -59,6 +60,7 @@ pub(crate) fn find(desired: &Desired, observed: &ObservedMembers, waiting: &[Wai
         let existing = ExistingVolumes::of(desired, group);
         group.claims.values().filter(|claim| claim.unbound).find_map(|claim| no_volume(claim, &existing))
     };
+
     groups()
         .find_map(volume)
         .or_else(|| {
@@ -123,6 +125,7 @@ impl Cause {
             &desired.observed.cluster,
             desired.now,
         );
+
         let reason: String = format!("{STUCK}:{}", self.detail).chars().take(MAX_REASON_CHARS).collect();
         for condition in conditions.iter_mut().filter(|_| is_persistent) {
             if ["Ready", "Progressing"].contains(&condition.kind.as_str())
@@ -131,6 +134,7 @@ impl Cause {
                 (condition.reason, condition.message) = (reason.clone(), stuck.message.clone());
             }
         }
+
         conditions.push(stuck);
     }
 

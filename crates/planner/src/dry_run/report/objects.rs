@@ -71,6 +71,7 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
                 (Change::Changed, paths)
             }
         };
+
         let is_unchanged = change == Change::Changed && paths.is_empty();
         (!is_unchanged).then(|| ObjectChange {
             kind: reference.kind.as_str(),
@@ -79,6 +80,7 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
             paths,
         })
     };
+
     all.into_iter().filter_map(change).collect()
 }
 
@@ -95,10 +97,12 @@ fn diff_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<Pat
         let metadata = |json: &Value| json["metadata"][part].clone();
         diff_value(&format!("metadata.{part}"), &metadata(before), &metadata(after), &metadata(owned), paths);
     }
+
     // The data of a Secret is never read or shown.
     if after["kind"] == "Secret" {
         return;
     }
+
     let fields: BTreeSet<&String> =
         [before, after].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys()).collect();
     let skipped_fields = ["apiVersion", "kind", "metadata", "status"];
@@ -112,6 +116,7 @@ fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &
     if before == after || (is_empty(before) && is_empty(after)) {
         return;
     }
+
     match (before, after) {
         (Value::String(before), Value::String(after)) if same_quantity(before, after) => {}
         (Value::Object(old), Value::Object(new)) => {
@@ -144,6 +149,7 @@ fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChan
     let after = properties::read(after);
     let before = before.unwrap_or_default();
     let after = after.unwrap_or_default();
+
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     for key in keys.into_iter().filter(|key| *key != REVISION && before.get(*key) != after.get(*key)) {
         let value =

@@ -38,12 +38,14 @@ pub(super) fn decide(
         next.trusts_former = before.trusted != origin.id || (before.trusts_former && !former_is_unused);
     }
     (next.trusted, next.version) = (origin.id.clone(), origin.version.clone());
+
     if before != Some(&next) {
         let key = if origin.external_expiry.is_some() { SERVER.authorities } else { SERVER.certificate };
         let former = next.trusts_former.then(|| (desired.names.access_secret(), keys.authorities));
         let from = former.into_iter().chain([(origin.secret.clone(), key)]).collect();
         entries.push(Entry::Copy { key: keys.authorities, from });
     }
+
     if before.is_none_or(|before| is_due(desired, before, origin, settled)) {
         (next.issuer, next.names, next.validity_s) =
             (origin.id.clone(), origin.names.clone(), desired.validity_s());
@@ -62,6 +64,7 @@ pub(super) fn decide(
             }),
         }
     }
+
     (next, entries)
 }
 
@@ -71,6 +74,7 @@ fn is_due(desired: &Desired, chain: &Chain, origin: &Origin, settled: bool) -> b
         // A member that never loads the Secret must not keep all others on an expired certificate.
         return chain.trusted == origin.id && (settled || left_s <= 0);
     }
+
     match origin.external_expiry {
         Some(_) => chain.version != origin.version,
         None => {

@@ -54,6 +54,7 @@ pub(super) fn touch(desired: &Desired, record: &Record, pod: &ObservedPod) -> Op
         record.revision,
         (now - record.revision).clamp(0, DELIVERY_TIMEOUT_S) / TOUCH_AGAIN_S
     );
+
     let is_due = pod.mounts_access && !pod.terminating && pod.annotations.get(REFRESHED) != Some(&mark);
     (is_due && loaded_revision(desired, pod).is_some()).then(|| {
         let patch = json!({ "metadata": { "annotations": { REFRESHED: mark } } });

@@ -33,6 +33,7 @@ pub(super) fn server_origin(
         let origin = authority(desired, desired.names.authority(), names, decision)?;
         return Some(Origin { alternative_names: certificates::alternative_names(tls).collect(), ..origin });
     }
+
     let name = tls.issuer.secret_name.clone().unwrap_or_else(|| desired.names.certificate());
     external_origin(desired, tls, name).map_err(|waiting| decision.waiting.push(waiting)).ok()
 }
@@ -54,6 +55,7 @@ fn external_origin(desired: &Desired, tls: &Tls, name: String) -> Result<Origin,
         }
         _ => "create it with the keys tls.crt, tls.key and ca.crt",
     };
+
     let now = desired.now.as_second();
     let (version, until) = match source(desired, FIELD, &name, remedy)? {
         Some(found) => {
@@ -71,6 +73,7 @@ fn external_origin(desired: &Desired, tls: &Tls, name: String) -> Result<Origin,
             (known.map(|chain| chain.version.clone()).unwrap_or_default(), now + desired.validity_s())
         }
     };
+
     Ok(Origin {
         id: name.clone(),
         secret: name,
@@ -97,10 +100,12 @@ fn authority(
         .and_then(|observed| annotation(&observed.json, SECRET_CONTENTS)?.parse::<i64>().ok());
     let lasting = recorded.filter(|until| until - now > validity_s / 2);
     let until = lasting.unwrap_or(now + validity_s);
+
     let mut object = super::object(desired, &name, &json!(until));
     if name == desired.names.authority() {
         object = kept_with_volumes(desired, object);
     }
+
     if let Some(broken) = observed.filter(|it| !it.foreign && !it.deleting && lacks(it, SERVER.key)) {
         let action = Action::Delete { object: object.reference, uid: broken.uid.clone() };
         decision.steps.push(Step::non_disruptive(
@@ -109,10 +114,12 @@ fn authority(
         ));
         return None;
     }
+
     let entry = lasting.is_none().then(|| Entry::Authority { name: name.clone(), until });
     let event = (observed.is_some() && entry.is_some()).then_some("CertificateRenewed");
     let reason = format!("the authority in Secret {name} is issued");
     let is_owned = decision.write(desired, object, entry.into_iter().collect(), reason, event);
+
     let id = observed.map(|observed| observed.uid.clone()).unwrap_or_default();
     is_owned.then(|| Origin {
         secret: name,

@@ -31,6 +31,7 @@ pub(crate) fn wanted(spec: &ClusterSpec) -> SecurityModes {
         quota_mode: spec.acl.quotas.as_ref().map(|quotas| quotas.enforcement),
         default_quotas: spec.acl.default_quotas(),
     };
+
     security.internal = match tls.internal {
         InternalTls::Required => Required,
         // Members use this listener too, and must be able to connect regardless of which CA issues its certificate.
@@ -52,10 +53,12 @@ pub(super) fn decide(
         next.listeners.insert(INTERNAL.to_owned(), current.mode(INTERNAL).min(wanted.mode(INTERNAL)));
         next.listeners.retain(|_, mode| *mode != Disabled);
     }
+
     let members_use_tls = prerequisites.settled && current.internal != Disabled;
     if next.mode(INTERNAL) == Required && current.mode(INTERNAL) != Required && !members_use_tls {
         next.listeners.insert(INTERNAL.to_owned(), Permissive);
     }
+
     next.internal = match (current.internal, wanted.internal) {
         (Disabled, Disabled) => Disabled,
         (Required, Required) => Required,
@@ -63,6 +66,7 @@ pub(super) fn decide(
         (Permissive, Disabled) if prerequisites.settled && current.mode(INTERNAL) != Required => Disabled,
         _ => Permissive,
     };
+
     if current.acl.is_none() && !prerequisites.users {
         next.acl = None;
     }

@@ -20,6 +20,7 @@ pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut 
             .take()
             .map(|_| Entry::Text { key: SUPER_USERS.to_owned(), text: String::new() });
     };
+
     let found =
         source(desired, FIELD, name, "create it with the keys username and password").and_then(|found| {
             found.map_or(Ok(()), |found| found.user.clone()).map_err(|why| unusable(FIELD, name, &why))?;
@@ -29,6 +30,7 @@ pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut 
         Some(found) => format!("{name}/{}", found.version),
         None => record.super_user.clone().unwrap_or_default(),
     };
+
     (record.super_user.replace(version.clone()) != Some(version))
         .then(|| Entry::SuperUser { from: name.clone() })
 }
@@ -42,12 +44,14 @@ pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut 
     let name = desired.names.inner_user_secret();
     let is_missing = secret(desired, &access).is_none_or(|access| lacks(access, INNER_USERS));
     let copy = |from: String| Entry::Copy { key: INNER_USERS, from: vec![(from, INNER_USERS)] };
+
     let Some(saved) = secret(desired, &name) else {
         if desired.spec().acl.super_user_secret_ref.is_some() && !is_missing {
             save(desired, vec![copy(access)], decision);
         }
         return is_missing.then_some(Entry::InnerUser);
     };
+
     if lacks(saved, INNER_USERS)
         || text(&saved.json, INNER_USERS).is_some_and(|text| !text.lines().all(is_user))
     {
@@ -58,6 +62,7 @@ pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut 
     if saved.orphan {
         save(desired, Vec::new(), decision);
     }
+
     let version = format!("{}/{}", saved.uid, saved.resource_version);
     (record.inner_user.replace(version.clone()) != Some(version) || is_missing).then(|| copy(name))
 }
@@ -74,6 +79,7 @@ fn save(desired: &Desired, entries: Vec<Entry>, decision: &mut Decision) {
         metadata["labels"].as_object_mut().map(|labels| labels.remove(label));
     }
     metadata["annotations"].as_object_mut().map(|annotations| annotations.remove(DESIRED_STATE_HASH));
+
     let reason = format!("Secret {name} keeps the inner user");
     decision.write(desired, child::with_hash(object), entries, reason, None);
 }

@@ -60,6 +60,7 @@ pub(super) fn adapt(desired: &Desired, brokers: &str, alerts: &mut Vec<Alert<'_>
     let restoring = problem("Restoring");
     // One series per broker: 1 if it follows, otherwise 0.
     let follows = format!("max by (pod) ({standby} or {restoring})");
+
     for alert in alerts.iter_mut() {
         let exception = match alert.name {
             "GantryMemberNotReady" => format!("on (pod) {restoring}"),
@@ -69,6 +70,7 @@ pub(super) fn adapt(desired: &Desired, brokers: &str, alerts: &mut Vec<Alert<'_>
         };
         alert.expression = format!("({}) unless {exception}", alert.expression);
     }
+
     alerts.extend(PROBLEMS.map(|(reason, name, summary)| Alert {
         name,
         reason,
@@ -77,6 +79,7 @@ pub(super) fn adapt(desired: &Desired, brokers: &str, alerts: &mut Vec<Alert<'_>
         expression: problem(reason),
         summary,
     }));
+
     let Some(archive) = &desired.spec().archive else { return };
     let max_lag = LAG_SECONDS.max(2 * archive.interval().as_secs());
     let backfilling = problem("Backfilling");
@@ -86,6 +89,7 @@ pub(super) fn adapt(desired: &Desired, brokers: &str, alerts: &mut Vec<Alert<'_>
         // A standby stays at that time.
         lagging = format!("{lagging} unless on (pod) {standby} == 1");
     }
+
     let nearly_full = desired.spec().brokers.storage.disk_full_percent - DISK_MARGIN_PERCENT;
     alerts.extend([
         Alert {

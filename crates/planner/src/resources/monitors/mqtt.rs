@@ -22,6 +22,7 @@ pub(super) fn alerts(namespace: &str, brokers: &str, gateways: &str) -> [Alert<'
         ),
         summary,
     };
+
     [
         near_limit(
             "GantryMqttSessionsNearLimit",

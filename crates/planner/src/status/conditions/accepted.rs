@@ -16,6 +16,7 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&["NameCollision", "InvalidSpec"]) {
             return state("False", waiting.reason, waiting.message.clone());
         }
+
         match self.without_effect().as_slice() {
             [] => state("True", "Accepted", "all checks passed"),
             ignored => state("True", "FieldIgnored", format!("all checks passed; {}", ignored.join("; "))),
@@ -26,6 +27,7 @@ impl View<'_, '_> {
     fn without_effect(&self) -> Vec<String> {
         let mut ignored: Vec<String> =
             self.desired.validated.without_effect().iter().map(ToString::to_string).collect();
+
         let monitoring = &self.desired.spec().monitoring;
         for (requested, name) in [
             (monitoring.pod_monitor.enabled, "podMonitor"),
@@ -38,6 +40,7 @@ impl View<'_, '_> {
                 ));
             }
         }
+
         ignored.extend(self.unlimited_brokers());
         ignored.extend(self.ignored_attributes());
         ignored

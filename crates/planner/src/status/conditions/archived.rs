@@ -11,6 +11,7 @@ impl View<'_, '_> {
     pub(super) fn archived(&self) -> Option<ConditionState> {
         let status = self.archive?;
         let spec = self.desired.spec();
+
         let reasons = self.running().filter_map(|index| {
             let report = report(self.desired, index)?;
             Some((report.reason.filter(|reason| *reason != ArchiveReason::Standby)?, index, &report.message))
@@ -18,6 +19,7 @@ impl View<'_, '_> {
         if let Some((reason, index, message)) = reasons.min() {
             return Some(state("False", reason.as_str(), format!("broker group {index}: {message}")));
         }
+
         if !status.missing_groups.is_empty() {
             let text = format!(
                 "the archive has broker groups that this cluster lacks, so consumers cannot read their messages: {}; \
@@ -26,6 +28,7 @@ impl View<'_, '_> {
             );
             return Some(state("False", "GroupsMissing", text));
         }
+
         spec.archive.as_ref()?;
         if spec.stopped {
             return Some(state("False", "Stopped", "spec.stopped is true"));
@@ -41,6 +44,7 @@ impl View<'_, '_> {
             );
             return Some(state("Unknown", "ObservationFailed", text));
         }
+
         Some(match self.running().find(|index| self.desired.follows(*index)) {
             Some(_) => state("True", "Standby", self.standby_message()),
             None => state("True", "UpToDate", "every broker group archives its messages"),
@@ -52,6 +56,7 @@ impl View<'_, '_> {
         if let Some(restoring) = self.restoring() {
             return Some(state("False", "Restoring", restoring));
         }
+
         let group = self.active().find(|group| self.desired.follows(group.index.unsigned_abs()))?;
         Some(if self.is_standby() {
             state("False", "Standby", self.standby_message())

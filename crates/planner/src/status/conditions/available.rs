@@ -18,6 +18,7 @@ impl View<'_, '_> {
         if self.observed_members.name_servers.ready_pods().next().is_none() {
             return state("False", "NoNameServer", "no name server is ready: clients find no routes");
         }
+
         let active = || self.groups.iter().filter(|group| group.state == GroupState::Active);
         let master_is_ready = |group: &GroupStatus| master(group).is_some_and(|master| master.ready);
         if let Some(group) = active().find(|group| !master_is_ready(group)) {
@@ -32,6 +33,7 @@ impl View<'_, '_> {
             );
             return state("False", "GroupWithoutMaster", text);
         }
+
         if let Some((group, percent)) =
             active().find_map(|group| Some((group, full_disk(self.desired, group)?)))
         {
@@ -46,11 +48,13 @@ impl View<'_, '_> {
             );
             return state("False", "StoragePressure", text);
         }
+
         let responds = |group| master(group).is_some_and(|master| self.desired.broker(&master.pod).is_some());
         if let Some(group) = active().find(|group| !responds(group)) {
             let text = format!("the master of broker group {} does not respond to the operator", group.index);
             return state("Unknown", "ObservationFailed", text);
         }
+
         if let Some(group) = active().find(|group| !is_writable(self.desired, group)) {
             let text = format!("broker group {} temporarily accepts no messages", group.index);
             // Other groups accept the messages while this group's master restarts.
@@ -60,6 +64,7 @@ impl View<'_, '_> {
                 state("False", "GroupWithoutMaster", text)
             };
         }
+
         state("True", "AllGroupsWritable", "every broker group accepts messages")
     }
 
@@ -77,6 +82,7 @@ impl View<'_, '_> {
                 None => "the controllers have no leader that could elect one",
             },
         };
+
         Some(state("False", "GroupWithoutMaster", format!("broker group {index} has no master: {why}")))
     }
 }

@@ -8,6 +8,7 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&["ObservationFailed"]) {
             return Some(state("Unknown", waiting.reason, waiting.message.clone()));
         }
+
         let requested = [
             "Draining",
             "OrderedTopic",
@@ -23,6 +24,7 @@ impl View<'_, '_> {
         if self.groups.iter().any(is_leaving) {
             return Some(state("False", "Draining", "a drained group is removed"));
         }
+
         let was_requested = self.desired.observed.cluster.condition("ScaleIn").is_some();
         was_requested.then(|| state("True", "Done", "all surplus groups are removed"))
     }
@@ -32,6 +34,7 @@ impl View<'_, '_> {
         if let Some(waiting) = rejection.or_else(|| self.waiting(&["ExpansionUnsupported"])) {
             return state("False", waiting.reason, waiting.message.clone());
         }
+
         let patches = self.outcome.steps.iter().any(|step| {
             matches!(&step.action, Action::OrphanStatefulSet { .. }) || step.event == Some("VolumeResized")
         });
@@ -42,6 +45,7 @@ impl View<'_, '_> {
                 "volumes have grown; file systems grow when pods restart",
             );
         }
+
         if patches || !self.outcome.resizing.is_empty() {
             state("False", "ResizePending", "volumes grow")
         } else {

@@ -22,16 +22,19 @@ impl View<'_, '_> {
             );
             return state("True", "ClaimTerminating", text);
         }
+
         if self.desired.spec().stopped {
             return state("False", "AsExpected", "spec.stopped is true");
         }
         if let Some(problem) = self.following_problem() {
             return problem;
         }
+
         let cannot_elect = cannot_elect(self.desired, self.observed_members, &self.outcome.raft);
         if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
             return state("True", waiting.reason, waiting.message.clone());
         }
+
         let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
         let should_be_ready = |group: &&GroupStatus| {
             group.state == GroupState::Active && !self.is_restoring(group.index.unsigned_abs())
@@ -50,6 +53,7 @@ impl View<'_, '_> {
                 return state("True", "MemberNotReady", text);
             }
         }
+
         let controllers = self.desired.effective.controllers.as_ref().map_or(0, |wanted| wanted.replicas);
         if let Some(ordinal) =
             (0..controllers).find(|ordinal| !is_healthy(self.desired, self.observed_members, *ordinal))
@@ -61,9 +65,11 @@ impl View<'_, '_> {
                 format!("{pod} is not ready, or has not caught up with the other controllers"),
             );
         }
+
         if let Some(fault) = first_blocking_fault(faults::all(self.desired, self.groups, self.lossy)) {
             return fault;
         }
+
         let mut name_servers = 0..self.desired.effective.name_servers.replicas;
         if let Some(ordinal) =
             name_servers.find(|ordinal| !self.observed_members.name_servers.is_ready(*ordinal))
@@ -71,9 +77,11 @@ impl View<'_, '_> {
             let text = format!("{} is not ready", self.desired.names.name_server(ordinal));
             return state("True", "MemberNotReady", text);
         }
+
         if let Some(waiting) = self.waiting(&["ListenerWithoutAddress"]) {
             return state("True", waiting.reason, waiting.message.clone());
         }
+
         for group in self.groups.iter().filter(|group| group.state == GroupState::Active && is_ready(group)) {
             if let Some(unknown) = self.unresponsive_member(group) {
                 return unknown;
@@ -83,11 +91,13 @@ impl View<'_, '_> {
                 return state("True", "ReplicaOutOfSync", text);
             }
         }
+
         if let Some((reason, text)) =
             deployments(self.desired).find_map(|deployment| deployment.shortage()).filter(|_| !self.follows())
         {
             return state("True", reason, text);
         }
+
         state("False", "AsExpected", "every server is ready and in sync")
     }
 

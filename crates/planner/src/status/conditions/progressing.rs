@@ -26,9 +26,11 @@ impl View<'_, '_> {
                 state("False", "Idle", "spec.stopped is true: no pod runs")
             };
         }
+
         if let Some(text) = self.restoring().filter(|_| self.following_problem().is_none()) {
             return state("True", "Restoring", text);
         }
+
         if let Some(group) = outcome
             .records
             .groups
@@ -44,6 +46,7 @@ impl View<'_, '_> {
                 format!("broker group {group} still runs in its fixed mode; {waits}"),
             );
         }
+
         if outcome.rollout.outdated > 0 && !skip_restarts {
             let upgrade = self.desired.observed.cluster.status.version.as_deref()
                 != Some(&self.desired.effective.version);
@@ -53,6 +56,7 @@ impl View<'_, '_> {
             let text = format!("{done} of {} pods are up to date; {waits}", outcome.rollout.total);
             return state("True", reason, text);
         }
+
         if let Some(group) = self.groups.iter().find(|group| !skip_drains && is_leaving(group)) {
             let waits = self.waiting(&[
                 "Draining",
@@ -68,6 +72,7 @@ impl View<'_, '_> {
             );
             return state("True", "ScalingIn", text);
         }
+
         let wanted = i32::try_from(self.desired.replicas_per_group()).unwrap_or(i32::MAX);
         let members = |group: &GroupStatus| i32::try_from(group.members.len()).unwrap_or(i32::MAX);
         let known = self.desired.observed.cluster.status.version.is_some();
@@ -89,6 +94,7 @@ impl View<'_, '_> {
                 format!("broker group {} has more replicas than it should", group.index),
             );
         }
+
         let needs_only_a_restart = |name: &String| {
             let mut claims = self.desired.observed.claims.iter();
             skip_restarts
@@ -97,6 +103,7 @@ impl View<'_, '_> {
         if !outcome.resizing.iter().all(needs_only_a_restart) {
             return state("True", "ResizingStorage", format!("growing: {}", outcome.resizing.join(", ")));
         }
+
         if let Some(waiting) = self.waiting(&["ScalingIn", "ScalingOut"]) {
             return state("True", waiting.reason, waiting.message.clone());
         }
@@ -106,10 +113,12 @@ impl View<'_, '_> {
         {
             return state("True", "RollingOut", text);
         }
+
         let is_starting = !known && !self.groups.iter().all(is_ready);
         if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !is_starting) {
             return state("True", waiting.reason, waiting.message.clone());
         }
+
         match outcome.waiting.iter().find(|waiting| waiting.blocked) {
             Some(blocked) => state("False", "Blocked", blocked.message.clone()),
             None if is_starting => state("True", "Creating", "servers start for the first time"),

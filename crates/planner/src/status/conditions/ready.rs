@@ -28,6 +28,7 @@ impl View<'_, '_> {
         if available.status == "Unknown" {
             return state("Unknown", "ObservationFailed", available.message);
         }
+
         // Without this, a new cluster that cannot read its archive would seem to be starting.
         if let Some(problem) = self.following_problem().filter(|_| self.follows()) {
             return state("False", "Degraded", format!("{}: {}", problem.reason, problem.message));
@@ -35,6 +36,7 @@ impl View<'_, '_> {
         if available.reason == "Restoring" {
             return available;
         }
+
         // A standby is ready when it could take over.
         let available = if available.reason == "Standby" {
             state("True", "Standby", available.message)
@@ -46,6 +48,7 @@ impl View<'_, '_> {
             let cause = if available.status == "True" { degraded } else { available };
             return state("False", "Creating", cause.message);
         }
+
         let progress = self.active_progress();
         match progress.reason {
             "Upgrading" => return state("False", "RollingOut", progress.message),
@@ -54,6 +57,7 @@ impl View<'_, '_> {
             }
             _ => {}
         }
+
         if available.status != "True" {
             return state("False", "Unavailable", available.message);
         }
@@ -68,6 +72,7 @@ impl View<'_, '_> {
         if degraded.status == "Unknown" {
             return degraded;
         }
+
         if let Some(pending) = self.pending_change() {
             return state(
                 "True",

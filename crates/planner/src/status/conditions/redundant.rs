@@ -22,6 +22,7 @@ impl View<'_, '_> {
                 "each broker group has one replica; set brokers.replicasPerGroup to 2 or more",
             );
         }
+
         let is_still_async = |group: &u32| {
             self.desired.needs_migration(*group)
                 && self.desired.observed.cluster.status.brokers.durability.as_deref() == Some("Fast")
@@ -32,6 +33,7 @@ impl View<'_, '_> {
             let text = "a master acknowledges before its slaves have a message; use replication.mode Sync";
             return state("False", "AsyncReplication", text);
         }
+
         let lacking =
             self.groups.iter().filter(|group| group.state == GroupState::Active && group.in_sync.len() < 2);
         let unresponsive: Vec<Option<ConditionState>> =
@@ -42,6 +44,7 @@ impl View<'_, '_> {
         if let Some(unknown) = unresponsive.into_iter().flatten().next() {
             return unknown;
         }
+
         let flush = match brokers.flush_mode {
             FlushMode::Sync => "power loss included",
             FlushMode::Async => "power loss of all its hosts at once not included",

@@ -16,6 +16,7 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&SECRET_REASONS).or_else(|| self.waiting(&["Securing"])) {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }
+
         let modes = crate::plan::access::wanted(self.desired.spec());
         let is_applied =
             self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);
@@ -29,11 +30,13 @@ impl View<'_, '_> {
     pub(super) fn certificates_valid(&self) -> Option<ConditionState> {
         let desired = self.desired;
         desired.spec().tls.as_ref()?;
+
         let mut of_secrets =
             self.outcome.waiting.iter().filter(|waiting| SECRET_REASONS.contains(&waiting.reason));
         if let Some(waiting) = of_secrets.find(|waiting| waiting.message.starts_with("spec.tls")) {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }
+
         let Some((name, first)) = chains(desired).min_by_key(|(_, chain)| chain.until) else {
             return Some(state("False", "Securing", "no certificate has been issued yet"));
         };
@@ -57,12 +60,14 @@ impl View<'_, '_> {
 pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
     let tls = spec.tls.as_ref();
     let acl = &spec.acl;
+
     let plain = spec.listeners.iter().filter(|listener| listener.tls.mode != TlsMode::Required).map(|listener| {
         format!(
             "listener {} allows plain text: whoever can read its network can read messages and replay requests",
             listener.name
         )
     });
+
     let allows_plain_passwords =
         spec.gateway.config.get("allowPlainPasswords").is_some_and(|value| value == "true");
     let others = [
@@ -87,6 +92,7 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
             "spec.acl.defaultPolicy is Allow: every user may do whatever no policy denies",
         ),
     ];
+
     let others = others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
     (tls.is_some() || acl.enabled).then(|| plain.chain(others).collect())
 }
