@@ -129,7 +129,8 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
         waiting = plan.waiting;
 
         if !is_idle {
-            (idle, interval) = (Duration::ZERO, RECONCILE_INTERVAL);
+            idle = Duration::ZERO;
+            interval = RECONCILE_INTERVAL;
         } else if approval && let Some(id) = rollout {
             // The wait for approval is already recorded. Approve, so that the steps after it are reported too.
             simulator.kubernetes.cluster.annotations.insert(APPROVE.to_owned(), id);

@@ -228,7 +228,8 @@ impl Kubernetes {
 
         let text = |path: &str| patch.pointer(path).and_then(Value::as_str).map(str::to_owned);
         if let Some(size) = text("/spec/resources/requests/storage") {
-            (claim.requested, claim.capacity) = (size.clone(), Some(size));
+            claim.requested = size.clone();
+            claim.capacity = Some(size);
         }
         if let Some(class) = text("/spec/volumeAttributesClassName") {
             claim.attributes_class = Some(class);
@@ -361,7 +362,8 @@ impl Kubernetes {
         if self.claims.contains_key(&claim.name) {
             return;
         }
-        (claim.uid, claim.resource_version) = (self.next_id(), self.next_id());
+        claim.uid = self.next_id();
+        claim.resource_version = self.next_id();
         claim.storage_class.get_or_insert(self.storage_class.clone());
         changes.claims.push(claim.name.clone());
         changes.changed = true;

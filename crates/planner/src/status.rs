@@ -35,8 +35,8 @@ pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
 
     if outcome.raft.identity.is_some() {
         let controllers = status.controllers.get_or_insert_default();
-        (controllers.identity, controllers.initialized) =
-            (outcome.raft.identity.clone(), outcome.raft.initialized);
+        controllers.identity = outcome.raft.identity.clone();
+        controllers.initialized = outcome.raft.initialized;
     }
 
     status.archive = archive::status(desired, outcome);
@@ -231,7 +231,9 @@ fn group(
     let mut status = empty(desired, index);
     status.drain = desired.observed.cluster.group(index).and_then(|group| group.drain.clone());
     apply_record(&mut status, record);
-    if let (Some(drain), GroupState::Draining) = (&mut status.drain, record.state) {
+    if record.state == GroupState::Draining
+        && let Some(drain) = &mut status.drain
+    {
         show_drain(desired, index, drain, outcome.drains.get(&index));
     }
 
@@ -280,19 +282,18 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
     let nodes = desired.observed.nodes.known();
     let lost_node =
         node.filter(|node| nodes.and_then(|nodes| nodes.get(*node)).is_some_and(|node| node.not_ready));
-    let not_ready = match ready {
-        true => None,
-        false if lost_node.is_some() => lost_node.map(|node| format!("its node {node} is NotReady")),
-        false if failure_reason.is_none() && response.is_none() && desired.is_unreachable(group, ordinal) => {
-            Some("controllers get no heartbeats from it".to_owned())
-        }
-        false
-            if response.is_some_and(|response| response.ready)
-                && observed.workload.out_of_sync.contains(&ordinal) =>
-        {
-            Some("it is not in the sync state set".to_owned())
-        }
-        false => Some(why_not_ready(response, failure_reason)),
+    let not_ready = if ready {
+        None
+    } else if let Some(node) = lost_node {
+        Some(format!("its node {node} is NotReady"))
+    } else if failure_reason.is_none() && response.is_none() && desired.is_unreachable(group, ordinal) {
+        Some("controllers get no heartbeats from it".to_owned())
+    } else if response.is_some_and(|response| response.ready)
+        && observed.workload.out_of_sync.contains(&ordinal)
+    {
+        Some("it is not in the sync state set".to_owned())
+    } else {
+        Some(why_not_ready(response, failure_reason))
     };
 
     let warnings = response.into_iter().flat_map(|response| response.warnings.iter().cloned());

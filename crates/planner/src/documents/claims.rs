@@ -145,10 +145,10 @@ pub(super) fn admit(input: &PlanInput) -> (Claims, Vec<Result<(), Rejection>>) {
             .and_then(|()| usage.reserve(document));
         if admissions[index].is_ok() && document.is_managed() {
             if input.is_foreign(document) {
-                claims.0.insert(entity.clone(), document.namespace.clone())
+                claims.0.insert(entity.clone(), document.namespace.clone());
             } else {
-                claims.0.remove(&entity)
-            };
+                claims.0.remove(&entity);
+            }
             managers.insert(entity, document);
         }
     }

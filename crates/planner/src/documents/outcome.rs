@@ -117,7 +117,8 @@ impl Outcome {
     }
 
     pub(super) fn set_reason(&mut self, reason: Reason, message: String) {
-        (self.reason, self.message) = (reason, message);
+        self.reason = reason;
+        self.message = message;
         self.requeue_after = self.requeue_after.min(reason.requeue_after());
     }
 
@@ -128,7 +129,9 @@ impl Outcome {
     /// Marks the outcome as failed because a write that it depends on failed.
     pub fn fail(&mut self, why: &str) {
         self.set_reason(Reason::Failed, why.to_owned());
-        (self.secret, self.release, self.keeps_status) = (None, false, false);
+        self.secret = None;
+        self.release = false;
+        self.keeps_status = false;
     }
 
     /// Returns the document's new status. It equals the current one if nothing has changed.

@@ -109,7 +109,8 @@ impl Controllers {
                 running(kubernetes, GROUP, &label).filter(|pod| pod.annotations.contains_key(CONTROLLER_MODE))
             {
                 let store = members.get(&pod.name).and_then(|response| response.known()?.store_id.clone());
-                let (Some(ordinal), Some(store)) = (ordinal_of(&pod.name), store) else { continue };
+                let Some(store) = store else { continue };
+                let Some(ordinal) = ordinal_of(&pod.name) else { continue };
                 let election = self.groups.entry(group.name.clone()).or_default();
                 if *election.stores.entry(ordinal).or_insert_with(|| store.clone()) == store {
                     election.alive.insert(ordinal);
@@ -138,7 +139,8 @@ impl Controllers {
             ControllerCommand::Switchover { group, to: member, .. }
             | ControllerCommand::ElectUnclean { group, member } => {
                 let election = self.groups.entry(group).or_default();
-                (election.master, election.epoch) = (Some(member), election.epoch + 1);
+                election.master = Some(member);
+                election.epoch += 1;
             }
             ControllerCommand::Forget { group, member, .. } => {
                 drop(self.groups.entry(group).or_default().stores.remove(&member))

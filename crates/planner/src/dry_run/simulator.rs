@@ -179,13 +179,14 @@ impl Simulator {
 
         for pod in self.kubernetes.pods.values() {
             let election = group_label(&pod.labels).and_then(|group| self.election(group));
-            let Some(role) =
-                election.map(|election| (election.master == ordinal_of(&pod.name), election.epoch))
-            else {
-                continue;
-            };
+            let Some(election) = election else { continue };
+            let is_master = election.master == ordinal_of(&pod.name);
+            let epoch = election.epoch;
+
             if let Some(Observation::Known(member)) = self.external.members.get_mut(&pod.name) {
-                (member.master, member.epoch) = if member.follows() { (false, 0) } else { role };
+                let follows = member.follows();
+                member.master = is_master && !follows;
+                member.epoch = if follows { 0 } else { epoch };
             }
         }
     }
@@ -238,9 +239,10 @@ impl Simulator {
             if !self.kubernetes.claims.contains_key(&format!("{DATA}-{name}")) {
                 self.stores.remove(&format!("{DATA}-{name}"));
             }
-            let placement = self.placements.get(name).cloned().unwrap_or_else(|| self.some_node());
+            let (node, host_ip) = self.placements.get(name).cloned().unwrap_or_else(|| self.some_node());
             if let Some(pod) = self.kubernetes.pods.get_mut(name) {
-                (pod.node, pod.host_ip) = placement;
+                pod.node = node;
+                pod.host_ip = host_ip;
             }
         }
 
@@ -258,7 +260,9 @@ impl Simulator {
     fn become_ready(&mut self, name: &str) {
         let version = self.kubernetes.next_id();
         let Some(pod) = self.kubernetes.pods.get_mut(name) else { return };
-        (pod.ready, pod.ready_since, pod.resource_version) = (true, Some(self.now), version);
+        pod.ready = true;
+        pod.ready_since = Some(self.now);
+        pod.resource_version = version;
         if let Some(group) = group_label(&pod.labels) {
             let member = self.member(name, group);
             self.external.members.insert(name.to_owned(), Observation::Known(member));

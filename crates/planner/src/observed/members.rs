@@ -103,7 +103,9 @@ impl<'a> ObservedMembers<'a> {
 
         for claim in &state.claims {
             let group = claim.labels.get(GROUP).and_then(|group| group.parse().ok());
-            if let (Some(group), Some(ordinal)) = (group, ordinal_of(&claim.name)) {
+            if let Some(group) = group
+                && let Some(ordinal) = ordinal_of(&claim.name)
+            {
                 groups.entry(group).or_default().claims.insert(ordinal, claim);
             } else if of_controller(&claim.labels) {
                 controllers.claims.extend(ordinal_of(&claim.name).map(|ordinal| (ordinal, claim)));

@@ -71,9 +71,9 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
     let object = object(desired, &name, &json!(next));
     // Write the source Secrets first.
     if decision.steps.is_empty() {
-        drop(decision.write(desired, object, entries, reason, event))
+        decision.write(desired, object, entries, reason, event);
     } else {
-        decision.objects.push(object)
+        decision.objects.push(object);
     }
 
     decision

@@ -28,10 +28,9 @@ pub(super) fn ensure_children(
     disruptions: &mut Vec<Step>,
 ) {
     for object in built {
-        let is_set = object.reference.kind == Kind::StatefulSet;
-        let number = |json: &Value| json.pointer("/spec/replicas").and_then(Value::as_u64);
         let Some(observed) = desired.observed.objects.get(&object.reference) else {
-            let is_empty_set = is_set && number(&object.json) == Some(0);
+            let is_empty_set =
+                object.reference.kind == Kind::StatefulSet && replicas(&object.json) == Some(0);
             if !is_empty_set || may_create_empty(desired, outcome, object) {
                 outcome.steps.push(create(object));
             }
@@ -57,42 +56,59 @@ pub(super) fn ensure_children(
         }
 
         let Some(why) = ensure::difference(desired, object, observed) else { continue };
-        let fewer = is_set && number(&object.json) < number(&observed.json);
-        let stops = fewer && number(&object.json) == Some(0);
-        let mut step = Step {
-            action: Action::Apply {
-                object: object.clone(),
-                uid: observed.uid.clone(),
-                resource_version: (is_guarded(object) || observed.orphan)
-                    .then(|| observed.resource_version.clone()),
-            },
-            disruption: match (fewer, stops) {
-                (false, _) => Disruption::None,
-                (true, false) => Disruption::MemberLoss,
-                (true, true) => Disruption::WritePause,
-            },
-            reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
-            event: observed.orphan.then_some("Adopted"),
-        };
-
-        let migrates = |group: &u32| {
-            stops
-                && !desired.spec().stopped
-                && desired.needs_migration(*group)
-                && running_groups(&outcome.records).any(|runs| runs == *group)
-        };
-        if let Some(group) = group_of(&object.json).filter(migrates) {
-            step.reason =
-                format!("all replicas of broker group {group} stop, and start again in mode Controller");
-            step.event = Some(MIGRATION_EVENT);
-        }
-
-        match fewer {
-            true => disruptions.push(step),
-            false if !needs_recreation(desired, object) => outcome.steps.push(step),
-            false => {}
+        let step = update(desired, outcome, object, observed, why);
+        if step.disruption != Disruption::None {
+            disruptions.push(step);
+        } else if !needs_recreation(desired, object) {
+            outcome.steps.push(step);
         }
     }
+}
+
+/// Returns the step that updates an object. It is disruptive only if it removes pods of a StatefulSet.
+fn update(
+    desired: &Desired,
+    outcome: &Outcome,
+    object: &Object,
+    observed: &ObservedObject,
+    why: String,
+) -> Step {
+    let is_set = object.reference.kind == Kind::StatefulSet;
+    let fewer = is_set && replicas(&object.json) < replicas(&observed.json);
+    let stops = fewer && replicas(&object.json) == Some(0);
+    let mut step = Step {
+        action: Action::Apply {
+            object: object.clone(),
+            uid: observed.uid.clone(),
+            resource_version: (is_guarded(object) || observed.orphan)
+                .then(|| observed.resource_version.clone()),
+        },
+        disruption: match (fewer, stops) {
+            (false, _) => Disruption::None,
+            (true, false) => Disruption::MemberLoss,
+            (true, true) => Disruption::WritePause,
+        },
+        reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
+        event: observed.orphan.then_some("Adopted"),
+    };
+
+    let migrates = |group: &u32| {
+        stops
+            && !desired.spec().stopped
+            && desired.needs_migration(*group)
+            && running_groups(&outcome.records).any(|runs| runs == *group)
+    };
+    if let Some(group) = group_of(&object.json).filter(migrates) {
+        step.reason =
+            format!("all replicas of broker group {group} stop, and start again in mode Controller");
+        step.event = Some(MIGRATION_EVENT);
+    }
+
+    step
+}
+
+fn replicas(json: &Value) -> Option<u64> {
+    json.pointer("/spec/replicas").and_then(Value::as_u64)
 }
 
 pub(super) fn collision(reference: &ObjectRef) -> Waiting {

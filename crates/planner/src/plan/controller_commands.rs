@@ -111,9 +111,8 @@ fn decide_request(
         return Err(format!("broker group {index} does not run in mode Controller"));
     }
 
-    let (Some(group), Some(election)) = (members.groups.get(&index), desired.election(index)) else {
-        return Ok(None);
-    };
+    let Some(group) = members.groups.get(&index) else { return Ok(None) };
+    let Some(election) = desired.election(index) else { return Ok(None) };
     if request.epoch > election.epoch && election.epoch > 0 {
         return Err(format!("broker group {index} is in epoch {}", election.epoch));
     }

@@ -20,8 +20,8 @@ pub(super) fn topology(
     members: &ObservedMembers,
     outcome: &mut Outcome,
 ) -> Option<ControllerTopology> {
-    let (effective, spec) =
-        desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect())?;
+    let effective = desired.effective.controllers.as_ref()?;
+    let spec = desired.spec().controllers_in_effect()?;
     let wanted = effective.replicas;
     let all = &members.controllers;
 
@@ -44,10 +44,12 @@ pub(super) fn topology(
         listed.unwrap_or(running).clamp(wanted, running)
     };
 
-    let replicas = match desired.spec().stopped {
-        true if members.has_brokers() => all.workload.set.map_or(all.workload.highest(), |set| set.replicas),
-        true => 0,
-        false => running,
+    let replicas = if !desired.spec().stopped {
+        running
+    } else if members.has_brokers() {
+        all.workload.set.map_or(all.workload.highest(), |set| set.replicas)
+    } else {
+        0
     };
     if replicas > wanted && !desired.spec().stopped {
         let message =
@@ -132,8 +134,8 @@ pub(super) fn plan_restarts(
     outcome: &mut Outcome,
 ) -> PriorRestarts {
     let workload = &members.controllers.workload;
-    let set = workload.set.filter(|_| !desired.spec().stopped);
-    let (Some(spec), Some(set)) = (desired.spec().controllers_in_effect(), set) else { return before };
+    let Some(set) = workload.set.filter(|_| !desired.spec().stopped) else { return before };
+    let Some(spec) = desired.spec().controllers_in_effect() else { return before };
 
     let template = resources::controllers::template(desired, spec);
     let pods = workload.pods.range(..set.replicas);
@@ -148,7 +150,10 @@ pub(super) fn plan_restarts(
     let next = outdated
         .iter()
         .min_by_key(|(ordinal, ..)| (is_healthy(desired, members, *ordinal), Some(*ordinal) == leader));
-    let (PriorRestarts::Idle, Some((ordinal, pod, reason))) = (&before, next) else { return before };
+    let Some((ordinal, pod, reason)) = next else { return before };
+    if !matches!(before, PriorRestarts::Idle) {
+        return before;
+    }
 
     if let Some(hold) = hold(desired).filter(|_| outdated.len() == replicas && pod.ready) {
         outcome.waiting.push(hold);

@@ -138,9 +138,9 @@ fn current(desired: &Desired, records: &Records) -> Option<u32> {
     let has_journal = |index: &u32| desired.responses_of(*index).any(|(_, broker)| broker.has_mqtt_journal);
     // An archive keeps the log of a former home group. Indexes only grow, so the highest one is the latest.
     let found = running_groups(records).filter(has_journal).last();
-    let (Some(recorded), Some(found)) = (recorded(desired, records), found) else {
-        return recorded(desired, records).or(found);
-    };
+    let Some(recorded) = recorded(desired, records) else { return found };
+    let Some(found) = found else { return Some(recorded) };
+
     let is_empty = has_reported(desired, recorded) && !has_journal(&recorded);
     let is_superseded = found > recorded && desired.follows(recorded);
     Some(if is_superseded || is_empty { found } else { recorded })

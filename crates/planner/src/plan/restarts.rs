@@ -163,31 +163,7 @@ fn rollout_view(
             outdated::reason(pod, &template, grows)
         }
     };
-    let member = |ordinal: u32| {
-        let pod = group.workload.pods.get(&ordinal).filter(|pod| !pod.terminating);
-        let pending = group.claims.get(&ordinal).and_then(|claim| claim.file_system_resize_pending);
-        // A pod created after the resize became pending has already had its restart.
-        let is_older = |since| pod.and_then(|pod| pod.created).is_some_and(|created| created < since);
-        let grows = pending
-            .is_some_and(|since| is_older(since) && elapsed(since, desired.now) >= ONLINE_RESIZE_TIMEOUT);
-        rollout::Member {
-            ready: group.workload.is_ready(ordinal),
-            ready_since: pod.and_then(|pod| pod.ready_since),
-            outdated: pod.and_then(|pod| reason(pod, grows)),
-            // A broker that cannot read its archive may need the Secrets of the new template.
-            failure_reason: pod.and_then(|pod| {
-                let problem =
-                    || Some(group.responses.get(&ordinal)?.following_problem()?.0.as_str().to_owned());
-                pod.failure_reason.clone().or_else(problem)
-            }),
-            lag: match min_in_sync {
-                // Every member of the sync state set has all acknowledged messages. A constant lag also keeps the
-                // choice stable while a Service is redirected.
-                Some(_) => group.workload.is_ready(ordinal).then_some(0),
-                None => group.responses.get(&ordinal).and_then(|response| response.lag_bytes),
-            },
-        }
-    };
+    let member = |ordinal| member_view(desired, group, ordinal, min_in_sync, reason);
 
     rollout::Group {
         index,
@@ -212,6 +188,39 @@ fn rollout_view(
             && configured == Some(READ_WRITE)
             && group.responses.values().any(|response| response.permission != READ_WRITE),
         members: ordinals.map(member).collect(),
+    }
+}
+
+/// Describes one replica. `reason` returns why a pod must restart, given whether its file system needs that to grow.
+fn member_view(
+    desired: &Desired,
+    group: &ObservedGroup,
+    ordinal: u32,
+    min_in_sync: Option<u32>,
+    reason: impl Fn(&ObservedPod, bool) -> Option<String>,
+) -> rollout::Member {
+    let pod = group.workload.pods.get(&ordinal).filter(|pod| !pod.terminating);
+    let pending = group.claims.get(&ordinal).and_then(|claim| claim.file_system_resize_pending);
+    // A pod created after the resize became pending has already had its restart.
+    let is_older = |since| pod.and_then(|pod| pod.created).is_some_and(|created| created < since);
+    let grows =
+        pending.is_some_and(|since| is_older(since) && elapsed(since, desired.now) >= ONLINE_RESIZE_TIMEOUT);
+
+    rollout::Member {
+        ready: group.workload.is_ready(ordinal),
+        ready_since: pod.and_then(|pod| pod.ready_since),
+        outdated: pod.and_then(|pod| reason(pod, grows)),
+        // A broker that cannot read its archive may need the Secrets of the new template.
+        failure_reason: pod.and_then(|pod| {
+            let problem = || Some(group.responses.get(&ordinal)?.following_problem()?.0.as_str().to_owned());
+            pod.failure_reason.clone().or_else(problem)
+        }),
+        lag: match min_in_sync {
+            // Every member of the sync state set has all acknowledged messages. A constant lag also keeps the
+            // choice stable while a Service is redirected.
+            Some(_) => group.workload.is_ready(ordinal).then_some(0),
+            None => group.responses.get(&ordinal).and_then(|response| response.lag_bytes),
+        },
     }
 }
 
@@ -355,7 +364,10 @@ pub(super) fn restart(
 }
 
 pub(super) fn restart_step(pod: &ObservedPod, broken: bool, disruption: Disruption, reason: &str) -> Step {
-    let (pod, uid, resource_version) = (pod.name.clone(), pod.uid.clone(), pod.resource_version.clone());
+    let uid = pod.uid.clone();
+    let resource_version = pod.resource_version.clone();
+    let pod = pod.name.clone();
+
     let action = if broken {
         Action::DeletePod { pod, uid, resource_version }
     } else {

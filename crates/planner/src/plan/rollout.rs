@@ -269,6 +269,15 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         };
     }
 
+    match wait_for_producers(group, master, ordinal, rules) {
+        Some(wait) => wait,
+        None => restart(Disruption::MemberLoss),
+    }
+}
+
+/// Makes a broker group read-only before replica `ordinal` restarts. Returns `None` when its producers have left and,
+/// if that replica is the master, the slaves have caught up.
+fn wait_for_producers(group: &Group, master: u32, ordinal: u32, rules: &Rules) -> Option<Next> {
     let Some(routes_since) =
         rules.routes_since.filter(|since| group.read_only || routes_refreshed_since(*since, rules))
     else {
@@ -276,7 +285,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             "broker group {} accepts messages until clients can get other routes from a name server",
             group.index
         );
-        return Next::Stay(rolling_out(text));
+        return Some(Next::Stay(rolling_out(text)));
     };
 
     let mut slaves = (0..).zip(&group.members).filter(|(ordinal, _)| *ordinal != master);
@@ -294,12 +303,12 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
             if behind && ordinal == master {
                 format!("slaves of broker group {} still copy from its master", group.index)
             } else {
-                return restart(Disruption::MemberLoss);
+                return None;
             }
         }
         _ => format!("producers leave broker group {}", group.index),
     };
-    Next::ReadOnly(rolling_out(text))
+    Some(Next::ReadOnly(rolling_out(text)))
 }
 
 /// Whether every client has refreshed its routes since the given time.

@@ -49,40 +49,8 @@ pub(crate) enum Progress {
 
 /// Decides whether the group can be removed.
 pub(crate) fn decide(drain: &Drain) -> Progress {
-    let forced = drain.policy == ScaleInPolicy::Force;
-    let timeout = if forced { drain.timeout.min(FORCED_DRAIN_TIMEOUT) } else { drain.timeout };
-    let late = elapsed(drain.started, drain.now) > timeout;
-    let waiting = |reason, phase, message: String| Progress::Waiting { reason, phase, message };
-    let until_timeout = |reason, phase, text: &str, remedy: &str| {
-        if late {
-            waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs()))
-        } else {
-            waiting(reason, phase, text.to_owned())
-        }
-    };
-    let Some(since) = drain.read_only_since else {
-        // A master that is down cannot be made read-only, and `Force` accepts the loss of its data. A ready master may
-        // still be accepting messages, and would acknowledge messages that are then deleted.
-        if forced && late && !drain.master_runs {
-            return Progress::Drained;
-        }
-        let remedy = format!(
-            "{} has not confirmed that it is read-only: start it, and let the operator reach port 5558 of its pod; scaleIn.policy Force discards \
-             the data of a master that does not run",
-            drain.unconfirmed
-        );
-        return if drain.is_unresponsive {
-            until_timeout(
-                "ObservationFailed",
-                "Requested",
-                "a broker does not respond to the operator",
-                &remedy,
-            )
-        } else {
-            until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy)
-        };
-    };
-    if forced {
+    let Some(since) = drain.read_only_since else { return decide_unconfirmed(drain) };
+    if drain.is_forced() {
         return Progress::Drained;
     }
 
@@ -90,7 +58,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         let remedy = "start the master of every broker group, and let the operator reach their ports for clients; \
                       scaleIn.policy Force skips the whole drain: unread messages stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
-        return until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
+        return drain.until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
     };
 
     if let Some(topic) = observed.order_configured.first() {
@@ -103,13 +71,13 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     if !observed.routes_are_read_only {
         let text = "a name server still routes producers to it, or does not respond";
         let remedy = "start name servers that are not ready, and let the operator reach their ports";
-        return until_timeout("Draining", "WriteDisabled", text, remedy);
+        return drain.until_timeout("Draining", "WriteDisabled", text, remedy);
     }
     if observed.remaining > 0 {
         let text = format!("consumers have {} messages to read", observed.remaining);
-        return match observed.unread_ordered.first().filter(|_| !late) {
+        return match observed.unread_ordered.first().filter(|_| !drain.is_late()) {
             Some(topic) => waiting("OrderedTopic", "Draining", unread_ordered(topic, observed)),
-            None => until_timeout("Draining", "Draining", &text, "start them"),
+            None => drain.until_timeout("Draining", "Draining", &text, "start them"),
         };
     }
     if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
@@ -127,7 +95,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             names.iter().take(MAX_LISTED_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ")
         );
         let remedy = "the operator's log says why they cannot be created there; create them with mqadmin, or delete them here";
-        return until_timeout("Draining", "Draining", &text, remedy);
+        return drain.until_timeout("Draining", "Draining", &text, remedy);
     }
 
     let passed = elapsed(since, drain.now);
@@ -141,6 +109,59 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     }
 
     Progress::Drained
+}
+
+/// Decides for a group whose members have not all confirmed that they are read-only.
+fn decide_unconfirmed(drain: &Drain) -> Progress {
+    // A master that is down cannot be made read-only, and `Force` accepts the loss of its data. A ready master may
+    // still be accepting messages, and would acknowledge messages that are then deleted.
+    if drain.is_forced() && drain.is_late() && !drain.master_runs {
+        return Progress::Drained;
+    }
+
+    let remedy = format!(
+        "{} has not confirmed that it is read-only: start it, and let the operator reach port 5558 of its pod; scaleIn.policy Force discards \
+         the data of a master that does not run",
+        drain.unconfirmed
+    );
+    if drain.is_unresponsive {
+        drain.until_timeout(
+            "ObservationFailed",
+            "Requested",
+            "a broker does not respond to the operator",
+            &remedy,
+        )
+    } else {
+        drain.until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy)
+    }
+}
+
+impl Drain<'_> {
+    fn is_forced(&self) -> bool {
+        self.policy == ScaleInPolicy::Force
+    }
+
+    fn effective_timeout(&self) -> Duration {
+        if self.is_forced() { self.timeout.min(FORCED_DRAIN_TIMEOUT) } else { self.timeout }
+    }
+
+    fn is_late(&self) -> bool {
+        elapsed(self.started, self.now) > self.effective_timeout()
+    }
+
+    /// Returns a wait for `reason`. After the timeout, its reason is `TimedOut` and its message includes the remedy.
+    fn until_timeout(&self, reason: &'static str, phase: &'static str, text: &str, remedy: &str) -> Progress {
+        if self.is_late() {
+            let timeout = self.effective_timeout();
+            waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs()))
+        } else {
+            waiting(reason, phase, text.to_owned())
+        }
+    }
+}
+
+fn waiting(reason: &'static str, phase: &'static str, message: String) -> Progress {
+    Progress::Waiting { reason, phase, message }
 }
 
 /// Explains how to preserve ordering. Messages with one key are ordered within one queue. Without this group, new ones

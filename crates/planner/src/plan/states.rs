@@ -23,15 +23,17 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     let protected = outcome.mqtt_home.filter(|_| mqtt_home::is_needed(desired) && !is_standby);
 
     for index in recorded.in_state(GroupState::Draining) {
-        let progress = match is_standby && desired.follows(index) {
+        let progress = if protected == Some(index) {
             // The gateway was enabled after the drain had started.
-            _ if protected == Some(index) => Progress::Waiting {
+            Progress::Waiting {
                 reason: mqtt_home::REASON,
                 phase: "Draining",
                 message: mqtt_home::refusal("raise spec.brokers.groups to cancel the drain"),
-            },
-            true => archive::drain_standby(desired, recorded, index),
-            false => drain(desired, members, index, recorded.groups[&index].since),
+            }
+        } else if is_standby && desired.follows(index) {
+            archive::drain_standby(desired, recorded, index)
+        } else {
+            drain(desired, members, index, recorded.groups[&index].since)
         };
         outcome.drains.insert(index, progress);
     }

@@ -58,25 +58,8 @@ pub(super) fn decide_topology(
             _ if desired.spec().stopped => stopped_replicas(desired, members, index, outcome),
             _ if desired.needs_migration(index) && (stops || current == Some(0)) => 0,
             _ => {
-                let (next, waits) = replicas::decide(&Replicas {
-                    current,
-                    wanted,
-                    pods,
-                    all_ready: group.workload.all_ready(),
-                    others_ready: group
-                        .workload
-                        .others_ready(current.map_or(0, |current| current.saturating_sub(1))),
-                    another_grows: grows,
-                });
-                let (next, waits) = for_elections(desired, group, index, next).unwrap_or((next, waits));
+                let next = scaled_replicas(desired, group, index, grows, outcome);
                 grows |= current.is_some_and(|current| current > 0 && current < wanted);
-                if let Some(waits) = waits {
-                    let message = format!(
-                        "broker group {index} scales from {} to {wanted} replicas: {waits}",
-                        current.unwrap_or(0)
-                    );
-                    outcome.waiting.push(Waiting::pending("ScalingOut", message));
-                }
                 next
             }
         };
@@ -107,6 +90,36 @@ pub(super) fn decide_topology(
     }
 
     (topology, all_volumes)
+}
+
+/// Returns the next replica count of a running broker group, and reports what its scaling waits for.
+fn scaled_replicas(
+    desired: &Desired,
+    group: &ObservedGroup,
+    index: u32,
+    another_grows: bool,
+    outcome: &mut Outcome,
+) -> u32 {
+    let current = group.workload.set.map(|set| set.replicas);
+    let wanted = desired.replicas_per_group();
+    let (next, waits) = replicas::decide(&Replicas {
+        current,
+        wanted,
+        pods: group.workload.highest(),
+        all_ready: group.workload.all_ready(),
+        others_ready: group.workload.others_ready(current.map_or(0, |current| current.saturating_sub(1))),
+        another_grows,
+    });
+    let (next, waits) = for_elections(desired, group, index, next).unwrap_or((next, waits));
+
+    if let Some(waits) = waits {
+        let message = format!(
+            "broker group {index} scales from {} to {wanted} replicas: {waits}",
+            current.unwrap_or(0)
+        );
+        outcome.waiting.push(Waiting::pending("ScalingOut", message));
+    }
+    next
 }
 
 /// Returns the replica count to use instead of `next`, and the wait reason, if elections require a different count.

@@ -102,7 +102,8 @@ pub(crate) fn decide(
         ..Volumes::default()
     };
 
-    let (Some(size), Some(bytes)) = (&wanted.size, bytes(wanted.size.as_deref())) else { return keep(None) };
+    let Some(size) = &wanted.size else { return keep(None) };
+    let Some(bytes) = bytes(Some(size)) else { return keep(None) };
     if let Some(class) = class_that_cannot_grow(existing, bytes) {
         let message = format!(
             "volumes of storage class {class} cannot grow; set its allowVolumeExpansion, or spec.brokers.storage.size \
@@ -222,7 +223,9 @@ fn needs_attributes_patch(claim: &ObservedPvc, wanted: &VolumeTemplate, now: Tim
 pub(crate) fn ignores_attributes(claim: &ObservedPvc, wanted: &VolumeTemplate, now: Timestamp) -> bool {
     let requested =
         claim.annotations.get(ATTRIBUTES_REQUESTED).and_then(|requested| requested.split_once(' '));
-    let (Some((class, at)), Some(wanted)) = (requested, &wanted.attributes_class) else { return false };
+    let Some((class, at)) = requested else { return false };
+    let Some(wanted) = &wanted.attributes_class else { return false };
+
     let is_recent = at.parse::<Timestamp>().is_ok_and(|at| elapsed(at, now) < ATTRIBUTES_RETRY_INTERVAL);
     class == wanted && claim.attributes_class.as_ref() != Some(wanted) && is_recent
 }

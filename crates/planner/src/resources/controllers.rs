@@ -19,9 +19,8 @@ use crate::resources::child::object;
 const GRACE_S: u64 = 30;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
-    let (Some(spec), Some(topology)) = (desired.spec().controllers_in_effect(), &topology.controllers) else {
-        return Vec::new();
-    };
+    let Some(spec) = desired.spec().controllers_in_effect() else { return Vec::new() };
+    let Some(topology) = &topology.controllers else { return Vec::new() };
 
     let part = Part::Controllers;
     let names = &desired.names;

@@ -78,22 +78,52 @@ fn alerts(desired: &Desired) -> Value {
     };
     let of_brokers =
         |metric: &str| format!("gantry_broker_{metric}{{namespace=\"{namespace}\",pod=~\"{brokers}\"}}");
-    let full = desired.spec().brokers.storage.disk_full_percent;
-    let in_5m = |metric: &str| format!("sum by (group) (increase({}[5m]))", of_brokers(metric));
-    let failed = in_5m("failed_messages_total");
-    let consumed = in_5m("consumed_messages_total");
     let controllers = desired.effective.controllers.as_ref().map(|_| format!("{cluster}-controller-[0-9]+"));
     let members: Vec<&str> =
         [&name_servers, &brokers].into_iter().chain(&controllers).map(String::as_str).collect();
-    let mut alerts = vec![
-        Alert {
-            name: "GantryMemberNotReady",
-            reason: "MemberNotReady",
-            severity: "warning",
-            after: "5m",
-            expression: format!("{} == 0", ready(&members.join("|"))),
-            summary: "{{ $labels.pod }} is not ready; see kubectl gantry explain",
-        },
+    let fault_names = faults::BROKER_FAULTS.map(|(reason, ..)| format!("Gantry{reason}"));
+
+    let mut alerts = vec![Alert {
+        name: "GantryMemberNotReady",
+        reason: "MemberNotReady",
+        severity: "warning",
+        after: "5m",
+        expression: format!("{} == 0", ready(&members.join("|"))),
+        summary: "{{ $labels.pod }} is not ready; see kubectl gantry explain",
+    }];
+    alerts.extend(store_alerts(desired, of_brokers));
+    alerts.extend(delivery_alerts(of_brokers));
+    alerts.extend(fault_alerts(namespace, &brokers, &fault_names));
+    alerts.extend(access_alerts(desired));
+
+    let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
+    if !desired.spec().stopped {
+        alerts.push(none_ready("GantryNoNameServer", "NoNameServer", &ready(&name_servers), &summary));
+        alerts.extend(controllers.iter().flat_map(|pods| failover_alerts(namespace, pods, &ready(pods))));
+        alerts.extend(controllers.iter().filter_map(|pods| state_lost(desired, pods, &of_brokers("epoch"))));
+        let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
+        if desired.spec().proxy.enabled {
+            let pods = pods_of("proxy");
+            alerts.extend(proxy_alerts(namespace, &pods, &ready(&pods)));
+        }
+        if desired.spec().gateway.enabled {
+            let pods = pods_of("gateway");
+            alerts.extend(gateway_alerts(namespace, &pods, &ready(&pods)));
+            alerts.extend(mqtt::alerts(namespace, &brokers, &pods));
+        }
+    }
+
+    if desired.uses_archive() {
+        archive::adapt(desired, &brokers, &mut alerts);
+    }
+
+    alerts.into_iter().map(|alert| alert.json(desired)).collect()
+}
+
+/// Returns the alerts about disks and replication. `of_brokers` selects a metric of this cluster's brokers.
+fn store_alerts(desired: &Desired, of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 3] {
+    let full = desired.spec().brokers.storage.disk_full_percent;
+    [
         Alert {
             name: "GantryMessagesRefused",
             reason: "StoragePressure",
@@ -123,6 +153,16 @@ fn alerts(desired: &Desired) -> Value {
             ),
             summary: "{{ $labels.pod }} does not have all of its master's messages; see kubectl gantry status",
         },
+    ]
+}
+
+/// Returns the alerts about messages that consumers do not process, or get late.
+fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 5] {
+    let in_5m = |metric: &str| format!("sum by (group) (increase({}[5m]))", of_brokers(metric));
+    let failed = in_5m("failed_messages_total");
+    let consumed = in_5m("consumed_messages_total");
+
+    [
         Alert {
             name: "GantryDeadLetters",
             reason: "DeadLetters",
@@ -178,20 +218,23 @@ fn alerts(desired: &Desired) -> Value {
             expression: format!("{} > {LATE_SECONDS}", of_brokers("delayed_late_seconds")),
             summary: "delayed messages and retries of {{ $labels.pod }} are {{ $value | humanizeDuration }} late",
         },
-    ];
+    ]
+}
+
+/// Returns one alert for each of [`faults::BROKER_FAULTS`], named by `names`, and one for all unknown faults.
+fn fault_alerts<'a>(namespace: &str, brokers: &str, names: &'a [String]) -> Vec<Alert<'a>> {
     let attention = |matcher: String| {
         format!("gantry_broker_attention{{namespace=\"{namespace}\",pod=~\"{brokers}\",{matcher}}} == 1")
     };
-    let names = faults::BROKER_FAULTS.map(|(reason, ..)| format!("Gantry{reason}"));
-    alerts.extend(faults::BROKER_FAULTS.iter().zip(&names).map(|((reason, severity, summary), name)| {
-        Alert {
-            name,
-            reason,
-            severity,
-            after: if *severity == "critical" { "0s" } else { "5m" },
-            expression: attention(format!("reason=\"{reason}\"")),
-            summary,
-        }
+
+    let mut alerts = Vec::new();
+    alerts.extend(faults::BROKER_FAULTS.iter().zip(names).map(|((reason, severity, summary), name)| Alert {
+        name,
+        reason,
+        severity,
+        after: if *severity == "critical" { "0s" } else { "5m" },
+        expression: attention(format!("reason=\"{reason}\"")),
+        summary,
     }));
 
     let known = [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
@@ -203,30 +246,7 @@ fn alerts(desired: &Desired) -> Value {
         expression: attention(format!("reason!~\"{known}\"")),
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain",
     });
-    alerts.extend(access_alerts(desired));
-
-    let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
-    if !desired.spec().stopped {
-        alerts.push(none_ready("GantryNoNameServer", "NoNameServer", &ready(&name_servers), &summary));
-        alerts.extend(controllers.iter().flat_map(|pods| failover_alerts(namespace, pods, &ready(pods))));
-        alerts.extend(controllers.iter().filter_map(|pods| state_lost(desired, pods, &of_brokers("epoch"))));
-        let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
-        if desired.spec().proxy.enabled {
-            let pods = pods_of("proxy");
-            alerts.extend(proxy_alerts(namespace, &pods, &ready(&pods)));
-        }
-        if desired.spec().gateway.enabled {
-            let pods = pods_of("gateway");
-            alerts.extend(gateway_alerts(namespace, &pods, &ready(&pods)));
-            alerts.extend(mqtt::alerts(namespace, &brokers, &pods));
-        }
-    }
-
-    if desired.uses_archive() {
-        archive::adapt(desired, &brokers, &mut alerts);
-    }
-
-    alerts.into_iter().map(|alert| alert.json(desired)).collect()
+    alerts
 }
 
 /// Returns the alerts for TLS and access control, if the manifest enables them.

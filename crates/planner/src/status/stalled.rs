@@ -131,7 +131,8 @@ impl Cause {
             if ["Ready", "Progressing"].contains(&condition.kind.as_str())
                 && IN_PROGRESS_REASONS.contains(&condition.reason.as_str())
             {
-                (condition.reason, condition.message) = (reason.clone(), stuck.message.clone());
+                condition.reason = reason.clone();
+                condition.message = stuck.message.clone();
             }
         }
 

@@ -145,10 +145,8 @@ fn diff_value(path: &str, before: &Value, after: &Value, owned: &Value, paths: &
 
 /// Compares two settings files key by key.
 fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChange>) {
-    let before = properties::read(before);
-    let after = properties::read(after);
-    let before = before.unwrap_or_default();
-    let after = after.unwrap_or_default();
+    let before = properties::read(before).unwrap_or_default();
+    let after = properties::read(after).unwrap_or_default();
 
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     for key in keys.into_iter().filter(|key| *key != REVISION && before.get(*key) != after.get(*key)) {

@@ -37,7 +37,8 @@ pub(super) fn decide(
         let former_is_unused = settled && before.issuer == origin.id;
         next.trusts_former = before.trusted != origin.id || (before.trusts_former && !former_is_unused);
     }
-    (next.trusted, next.version) = (origin.id.clone(), origin.version.clone());
+    next.trusted = origin.id.clone();
+    next.version = origin.version.clone();
 
     if before != Some(&next) {
         let key = if origin.external_expiry.is_some() { SERVER.authorities } else { SERVER.certificate };
@@ -47,8 +48,9 @@ pub(super) fn decide(
     }
 
     if before.is_none_or(|before| is_due(desired, before, origin, settled)) {
-        (next.issuer, next.names, next.validity_s) =
-            (origin.id.clone(), origin.names.clone(), desired.validity_s());
+        next.issuer = origin.id.clone();
+        next.names = origin.names.clone();
+        next.validity_s = desired.validity_s();
         next.alternative_names = origin.alternative_names.clone();
         next.until = origin.external_expiry.unwrap_or(desired.now.as_second() + next.validity_s);
         let copy = |key, from| Entry::Copy { key, from: vec![(origin.secret.clone(), from)] };

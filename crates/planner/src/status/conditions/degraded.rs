@@ -35,37 +35,9 @@ impl View<'_, '_> {
             return state("True", waiting.reason, waiting.message.clone());
         }
 
-        let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
-        let should_be_ready = |group: &&GroupStatus| {
-            group.state == GroupState::Active && !self.is_restoring(group.index.unsigned_abs())
-        };
-        for group in self.groups.iter().filter(should_be_ready) {
-            if let Some(member) = group.members.iter().find(|member| !member.ready) {
-                if let Some(cause) = first_blocking_fault(faults::of_broker(self.desired, &member.pod)) {
-                    return cause;
-                }
-                let why = member.message.as_deref().unwrap_or_default();
-                return state("True", "MemberNotReady", format!("{} is not ready: {why}", member.pod));
-            }
-            if group.members.len() < wanted {
-                let text =
-                    format!("broker group {} has {} of {wanted} replicas", group.index, group.members.len());
-                return state("True", "MemberNotReady", text);
-            }
+        if let Some(unready) = self.unready_broker().or_else(|| self.unready_controller()) {
+            return unready;
         }
-
-        let controllers = self.desired.effective.controllers.as_ref().map_or(0, |wanted| wanted.replicas);
-        if let Some(ordinal) =
-            (0..controllers).find(|ordinal| !is_healthy(self.desired, self.observed_members, *ordinal))
-        {
-            let pod = self.desired.names.controller(ordinal);
-            return state(
-                "True",
-                "MemberNotReady",
-                format!("{pod} is not ready, or has not caught up with the other controllers"),
-            );
-        }
-
         if let Some(fault) = first_blocking_fault(faults::all(self.desired, self.groups, self.lossy)) {
             return fault;
         }
@@ -99,6 +71,40 @@ impl View<'_, '_> {
         }
 
         state("False", "AsExpected", "every server is ready and in sync")
+    }
+
+    fn unready_broker(&self) -> Option<ConditionState> {
+        let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
+        let should_be_ready = |group: &&GroupStatus| {
+            group.state == GroupState::Active && !self.is_restoring(group.index.unsigned_abs())
+        };
+
+        for group in self.groups.iter().filter(should_be_ready) {
+            if let Some(member) = group.members.iter().find(|member| !member.ready) {
+                if let Some(cause) = first_blocking_fault(faults::of_broker(self.desired, &member.pod)) {
+                    return Some(cause);
+                }
+                let why = member.message.as_deref().unwrap_or_default();
+                return Some(state("True", "MemberNotReady", format!("{} is not ready: {why}", member.pod)));
+            }
+            if group.members.len() < wanted {
+                let text =
+                    format!("broker group {} has {} of {wanted} replicas", group.index, group.members.len());
+                return Some(state("True", "MemberNotReady", text));
+            }
+        }
+
+        None
+    }
+
+    fn unready_controller(&self) -> Option<ConditionState> {
+        let controllers = self.desired.effective.controllers.as_ref().map_or(0, |wanted| wanted.replicas);
+        let ordinal =
+            (0..controllers).find(|ordinal| !is_healthy(self.desired, self.observed_members, *ordinal))?;
+
+        let pod = self.desired.names.controller(ordinal);
+        let text = format!("{pod} is not ready, or has not caught up with the other controllers");
+        Some(state("True", "MemberNotReady", text))
     }
 
     /// Returns a deleted PVC that exists only as long as its pod keeps running.

@@ -31,68 +31,15 @@ impl View<'_, '_> {
             return state("True", "Restoring", text);
         }
 
-        if let Some(group) = outcome
-            .records
-            .groups
-            .keys()
-            .find(|group| !skip_restarts && self.desired.needs_migration(**group))
-        {
-            let waits = self.waiting(&["NoControllerLeader"]).or_else(|| self.waiting(&ROLLOUT_WAITS));
-            let waits =
-                waits.map_or("its replicas restart together, when all are ready", |waiting| &waiting.message);
-            return state(
-                "True",
-                "Migrating",
-                format!("broker group {group} still runs in its fixed mode; {waits}"),
-            );
+        if !skip_restarts && let Some(progress) = self.restart_progress() {
+            return progress;
         }
-
-        if outcome.rollout.outdated > 0 && !skip_restarts {
-            let upgrade = self.desired.observed.cluster.status.version.as_deref()
-                != Some(&self.desired.effective.version);
-            let reason = if upgrade { "Upgrading" } else { "RollingOut" };
-            let done = outcome.rollout.total - outcome.rollout.outdated;
-            let waits = self.waiting(&ROLLOUT_WAITS).map_or("one restarts", |waiting| &waiting.message);
-            let text = format!("{done} of {} pods are up to date; {waits}", outcome.rollout.total);
-            return state("True", reason, text);
+        if !skip_drains && let Some(progress) = self.drain_progress() {
+            return progress;
         }
-
-        if let Some(group) = self.groups.iter().find(|group| !skip_drains && is_leaving(group)) {
-            let waits = self.waiting(&[
-                "Draining",
-                "ObservationFailed",
-                "TimedOut",
-                "IdleGroup",
-                "OrderedTopic",
-                "MqttHomeGroup",
-            ]);
-            let text = waits.map_or_else(
-                || format!("broker group {} is being removed", group.index),
-                |waiting| waiting.message.clone(),
-            );
-            return state("True", "ScalingIn", text);
-        }
-
-        let wanted = i32::try_from(self.desired.replicas_per_group()).unwrap_or(i32::MAX);
-        let members = |group: &GroupStatus| i32::try_from(group.members.len()).unwrap_or(i32::MAX);
         let known = self.desired.observed.cluster.status.version.is_some();
-        if let Some(group) = self
-            .groups
-            .iter()
-            .find(|group| group.state == GroupState::Joining || (known && members(group) < wanted))
-        {
-            let text = format!(
-                "broker group {} gets its replicas, then its topics, then consumers, then messages",
-                group.index
-            );
-            return state("True", "ScalingOut", text);
-        }
-        if let Some(group) = self.groups.iter().find(|group| members(group) > wanted) {
-            return state(
-                "True",
-                "ScalingIn",
-                format!("broker group {} has more replicas than it should", group.index),
-            );
+        if let Some(progress) = self.replica_progress(known) {
+            return progress;
         }
 
         let needs_only_a_restart = |name: &String| {
@@ -124,5 +71,72 @@ impl View<'_, '_> {
             None if is_starting => state("True", "Creating", "servers start for the first time"),
             None => state("False", "Idle", "nothing is to be done"),
         }
+    }
+
+    fn restart_progress(&self) -> Option<ConditionState> {
+        let outcome = self.outcome;
+        if let Some(group) = outcome.records.groups.keys().find(|group| self.desired.needs_migration(**group))
+        {
+            let waits = self.waiting(&["NoControllerLeader"]).or_else(|| self.waiting(&ROLLOUT_WAITS));
+            let waits =
+                waits.map_or("its replicas restart together, when all are ready", |waiting| &waiting.message);
+            return Some(state(
+                "True",
+                "Migrating",
+                format!("broker group {group} still runs in its fixed mode; {waits}"),
+            ));
+        }
+        if outcome.rollout.outdated == 0 {
+            return None;
+        }
+
+        let upgrade =
+            self.desired.observed.cluster.status.version.as_deref() != Some(&self.desired.effective.version);
+        let reason = if upgrade { "Upgrading" } else { "RollingOut" };
+        let done = outcome.rollout.total - outcome.rollout.outdated;
+        let waits = self.waiting(&ROLLOUT_WAITS).map_or("one restarts", |waiting| &waiting.message);
+        let text = format!("{done} of {} pods are up to date; {waits}", outcome.rollout.total);
+        Some(state("True", reason, text))
+    }
+
+    fn drain_progress(&self) -> Option<ConditionState> {
+        let group = self.groups.iter().find(|group| is_leaving(group))?;
+
+        let waits = self.waiting(&[
+            "Draining",
+            "ObservationFailed",
+            "TimedOut",
+            "IdleGroup",
+            "OrderedTopic",
+            "MqttHomeGroup",
+        ]);
+        let text = waits.map_or_else(
+            || format!("broker group {} is being removed", group.index),
+            |waiting| waiting.message.clone(),
+        );
+        Some(state("True", "ScalingIn", text))
+    }
+
+    /// Reports a broker group that joins, or gains or loses replicas. A cluster that was never ready is not scaling out
+    /// merely because it lacks replicas.
+    fn replica_progress(&self, was_ready: bool) -> Option<ConditionState> {
+        let wanted = i32::try_from(self.desired.replicas_per_group()).unwrap_or(i32::MAX);
+        let members = |group: &GroupStatus| i32::try_from(group.members.len()).unwrap_or(i32::MAX);
+
+        if let Some(group) = self
+            .groups
+            .iter()
+            .find(|group| group.state == GroupState::Joining || (was_ready && members(group) < wanted))
+        {
+            let text = format!(
+                "broker group {} gets its replicas, then its topics, then consumers, then messages",
+                group.index
+            );
+            return Some(state("True", "ScalingOut", text));
+        }
+
+        let group = self.groups.iter().find(|group| members(group) > wanted)?;
+        let text = format!("broker group {} has more replicas than it should", group.index);
+        Some(state("True", "ScalingIn", text))
     }
 }

@@ -5,9 +5,6 @@ use crate::status::conditions::{ConditionState, View, state};
 impl View<'_, '_> {
     /// Returns the `Ready` condition, with the most important difference from the desired state.
     pub(super) fn ready(&self) -> ConditionState {
-        let spec = self.desired.spec();
-        let available = self.available();
-        let degraded = self.degraded();
         if self.desired.observed.cluster.deleting {
             let text = self.waiting(&["Deleting"]).map_or("it is being deleted", |waiting| &waiting.message);
             return state("False", "Deleting", text);
@@ -22,9 +19,17 @@ impl View<'_, '_> {
                 format!("the running cluster is left unchanged: {}", rejection.message),
             );
         }
-        if spec.stopped {
+        if self.desired.spec().stopped {
             return state("False", "Stopped", "set spec.stopped to false to start it");
         }
+
+        self.ready_while_running()
+    }
+
+    /// Derives the condition from `Available`, `Degraded` and `Progressing`, for a cluster that is meant to run.
+    fn ready_while_running(&self) -> ConditionState {
+        let available = self.available();
+        let degraded = self.degraded();
         if available.status == "Unknown" {
             return state("Unknown", "ObservationFailed", available.message);
         }
