@@ -1,25 +1,30 @@
 //! The broker's side of the archive. Formats and decisions are in the crate [`archive`].
 //!
+//! - State: [`ArchiveState`] in the replica; [`work`], with `activity` and `restores`, in the broker
 //! - [`settings`]: what is configured; `record`: what the store remembers; `journal`: what was read;
 //!   [`status`], `metrics`: what is reported
 //! - Before the broker serves: [`standby`] follows an archive, through [`replica`]
 //! - While it serves: `serving` watches the journal in every role. On a master, `master` runs the writer, and [`lease`]
 //!   and `handover` stop its writes
-//! - [`cold`]: reads for consumers what the disk no longer has
-//! - `tables`: copies and installs snapshots; [`retention`]: what must be kept
+//! - [`cold`]: reads for consumers what the disk no longer has, through [`fetches`]
+//! - `tables`: copies and installs snapshots; [`retention`], `needed`: what the archive and a new replica must keep
 //! - On request: `topic` restores one topic into the running broker, and [`offline`] a whole store into a directory
 //!
 //! All requests to the storage run on the archive's own threads, so they never delay a client.
 
+mod activity;
 pub mod cold;
+pub mod fetches;
 pub(crate) mod handover;
 mod journal;
 pub mod lease;
 pub(crate) mod master;
 pub(crate) mod metrics;
+mod needed;
 pub mod offline;
 mod record;
 pub mod replica;
+mod restores;
 pub mod retention;
 pub(crate) mod serving;
 pub mod settings;
@@ -27,6 +32,7 @@ pub mod standby;
 pub mod status;
 pub(crate) mod tables;
 pub(crate) mod topic;
+pub mod work;
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -34,17 +40,14 @@ use std::sync::{Arc, LazyLock};
 
 use archive::claim::Record;
 use archive::{Group, State};
-use parking_lot::Mutex;
 use store::Store;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::watch;
 
-use self::cold::Fetches;
-use self::journal::JournalCache;
+use self::fetches::Fetches;
 use self::lease::Lease;
 use self::record::RecordFile;
 use self::settings::ArchiveSettings;
-use self::status::Activity;
 use crate::settings::config::Config;
 
 /// One thread may be busy with a pack while the other serves reads.
@@ -61,17 +64,14 @@ pub enum View {
     Known { group: Group, state: Arc<State> },
 }
 
-/// The state of a broker's archive.
+/// What appends, reads and retention need to know about a broker's archive.
 pub struct ArchiveState {
     /// Whether a master may append.
     pub lease: Lease,
     /// The reads of consumers.
     pub fetches: Arc<Fetches>,
-    restores: topic::Restores,
     record: RecordFile,
     view: watch::Sender<View>,
-    journal: JournalCache,
-    activity: Mutex<Activity>,
     /// As of the last read or write of the journal. Lite topics are read only from disk.
     has_lite_topics: AtomicBool,
     /// Set, with the reason, when the broker must restart as a standby.
@@ -87,11 +87,8 @@ impl ArchiveState {
         let state = ArchiveState {
             lease,
             fetches: Arc::new(Fetches::new(config)),
-            restores: topic::Restores::default(),
             record,
             view: watch::Sender::new(View::Off),
-            journal: JournalCache::default(),
-            activity: Mutex::default(),
             has_lite_topics: AtomicBool::new(false),
             demoted: watch::Sender::new(None),
         };

@@ -19,6 +19,7 @@ use remoting::ClientOptions;
 use store::Store;
 use tracing::info;
 
+use crate::archive::work::ArchiveWork;
 use crate::clock::now_ms;
 use crate::connection::client_calls::Relay;
 use crate::connection::identities::Callers;
@@ -81,6 +82,8 @@ pub struct Broker {
     pub lite: Lite,
     /// MQTT sessions and retained messages.
     pub mqtt: Mqtt,
+    /// State of the archive's tasks.
+    pub archive_work: ArchiveWork,
     /// Connected producers and consumers.
     pub clients: Clients,
     /// Connection statistics across all client ports.
@@ -165,6 +168,7 @@ impl Broker {
             expressions: Expressions::new(config.property_filter, memory.clone()),
             lite: Lite::default(),
             mqtt: Mqtt::default(),
+            archive_work: ArchiveWork::default(),
             clients: Clients::new(memory.clone()),
             connections: Arc::default(),
             locks: QueueLocks::default(),

@@ -7,8 +7,6 @@
 //! Only offsets below a queue's local minimum are looked up. A queue that was created again has no such offsets until its
 //! first segment is in a pack, so the last pack always describes the right queue.
 
-mod fetches;
-
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +17,8 @@ use protocol::message::{self, Decoded, Record};
 use protocol::names::NOT_SENDABLE;
 use store::Queue;
 
-pub use self::fetches::{Fetches, has_missed, reset_missed};
-use self::fetches::{Search, ask};
+pub use super::fetches::{Miss, has_missed, reset_missed};
+use super::fetches::{Search, ask};
 use super::{View, retention};
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
@@ -29,26 +27,6 @@ use crate::tables::catalog::Catalog;
 
 /// How long a pull or POP request waits for the archive if the client did not ask for long polling.
 pub const MIN_WAIT: Duration = Duration::from_secs(2);
-
-/// Why there is no result.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Miss {
-    /// The archive has not responded yet.
-    Pending,
-    /// An object is damaged, or its key is missing.
-    Failed(String),
-}
-
-impl From<Miss> for ResponseError {
-    fn from(miss: Miss) -> ResponseError {
-        match miss {
-            Miss::Pending => ResponseError::busy(
-                "the request needs the archive, which has not responded in time; try again, or check gantry archive status",
-            ),
-            Miss::Failed(why) => ResponseError::failed(format!("read from the archive: {why}")),
-        }
-    }
-}
 
 /// Returns whether the archive may have older messages of a topic than the disk.
 pub fn covers(catalog: &Catalog, topic: &str) -> bool {

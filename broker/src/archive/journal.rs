@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::View;
-use crate::broker::Broker;
+use crate::replica::Replica;
 
 /// Intervals between two checks that the archive still exists.
 const CHECK_INTERVALS: u32 = 12;
@@ -33,6 +33,48 @@ impl JournalCache {
     pub(super) fn expire(&self) {
         *self.found_at.lock() = None;
     }
+
+    /// Reads the journal of a broker group at a location to its end. Also reads the keys again.
+    pub(super) async fn read(&self, replica: &Replica, location: &Location, name: &str) -> Result<Journal> {
+        let key_ids = location.codec()?.key_ids();
+        let known = self.opened.lock().clone().filter(|(opened, journal)| {
+            opened == location
+                && journal.group().name() == name
+                && journal.group().codec().key_ids() == key_ids
+        });
+        let mut known = known.map(|(_, journal)| journal);
+        let is_due = self.found_at.lock().is_none_or(|at| at.elapsed() >= check_interval(replica));
+        if let Some(journal) = known.as_ref().filter(|_| is_due) {
+            match presence(replica, journal).await? {
+                Presence::Exists => *self.found_at.lock() = Some(Instant::now()),
+                Presence::Discarded => known = None,
+                Presence::Lost => {
+                    return Err(Error::Damaged(format!(
+                        "the archive of {name} at {} is gone; mount it again, or set a new URL if it was deleted",
+                        location.url
+                    )));
+                }
+            }
+        }
+        let mut journal = match known {
+            Some(journal) => journal,
+            None => Journal::new(location.open()?.group(name)),
+        };
+        let refreshed = journal.refresh().await;
+        self.set(location, journal.clone());
+        refreshed.map(|()| journal)
+    }
+
+    /// Resolves when the archive is gone. For a master, which does not read the journal during its term.
+    pub(super) async fn until_gone(&self, replica: &Replica) {
+        loop {
+            sleep(check_interval(replica)).await;
+            let Some((_, journal)) = self.opened.lock().clone() else { continue };
+            if matches!(presence(replica, &journal).await, Ok(Presence::Discarded | Presence::Lost)) {
+                return;
+            }
+        }
+    }
 }
 
 enum Presence {
@@ -42,55 +84,14 @@ enum Presence {
     Lost,
 }
 
-/// Reads the journal of a broker group at a location to its end. Also reads the keys again.
-pub(super) async fn read(broker: &Broker, location: &Location, name: &str) -> Result<Journal> {
-    let cache = &broker.archive.journal;
-    let key_ids = location.codec()?.key_ids();
-    let known = cache.opened.lock().clone().filter(|(opened, journal)| {
-        opened == location && journal.group().name() == name && journal.group().codec().key_ids() == key_ids
-    });
-    let mut known = known.map(|(_, journal)| journal);
-    let is_due = cache.found_at.lock().is_none_or(|at| at.elapsed() >= check_interval(broker));
-    if let Some(journal) = known.as_ref().filter(|_| is_due) {
-        match presence(broker, journal).await? {
-            Presence::Exists => *cache.found_at.lock() = Some(Instant::now()),
-            Presence::Discarded => known = None,
-            Presence::Lost => {
-                return Err(Error::Damaged(format!(
-                    "the archive of {name} at {} is gone; mount it again, or set a new URL if it was deleted",
-                    location.url
-                )));
-            }
-        }
-    }
-    let mut journal = match known {
-        Some(journal) => journal,
-        None => Journal::new(location.open()?.group(name)),
-    };
-    let refreshed = journal.refresh().await;
-    cache.set(location, journal.clone());
-    refreshed.map(|()| journal)
+fn check_interval(replica: &Replica) -> Duration {
+    replica.live.load().archive.interval * CHECK_INTERVALS
 }
 
-/// Resolves when the archive is gone. For a master, which does not read the journal during its term.
-pub(super) async fn until_gone(broker: &Broker) {
-    loop {
-        sleep(check_interval(broker)).await;
-        let Some((_, journal)) = broker.archive.journal.opened.lock().clone() else { continue };
-        if matches!(presence(broker, &journal).await, Ok(Presence::Discarded | Presence::Lost)) {
-            return;
-        }
-    }
-}
-
-fn check_interval(broker: &Broker) -> Duration {
-    broker.live.load().archive.interval * CHECK_INTERVALS
-}
-
-async fn presence(broker: &Broker, journal: &Journal) -> Result<Presence> {
+async fn presence(replica: &Replica, journal: &Journal) -> Result<Presence> {
     let own = journal.group();
     // A master's journal is from the start of its term.
-    let latest = match broker.archive.view() {
+    let latest = match replica.archive.view() {
         View::Known { group, state } if group.archive().url() == own.archive().url() => state,
         _ => journal.state().clone(),
     };

@@ -18,9 +18,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::journal::until_gone;
 use super::settings::ArchiveSettings;
-use super::{View, handover, retention, serving, tables};
+use super::{View, handover, needed, retention, serving, tables};
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 
@@ -72,7 +71,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         serving::until_configured(broker).await;
         // Also while the storage is unavailable: a restore must find every change in the log.
         blocking(|| broker.metadata.enable(&broker.offsets));
-        broker.archive.activity.lock().on_caught_up(Instant::now());
+        broker.archive_work.activity.lock().on_caught_up(Instant::now());
         task.spawn_on(write(generation.clone()), broker.archive.runtime());
         generation.await_handover().await;
         std::future::pending().await
@@ -82,7 +81,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         () = work => {}
     }
     let is_writing =
-        broker.live.load().archive.location.is_set() && !broker.archive.activity.lock().is_failing();
+        broker.live.load().archive.location.is_set() && !broker.archive_work.activity.lock().is_failing();
     if broker.is_stopping() && is_writing {
         generation.close(Closing::Stop);
         if timeout(STOP_WAIT, task.join_next()).await.is_err() {
@@ -91,7 +90,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
     }
     generation.is_current.store(false, SeqCst);
     task.shutdown().await;
-    broker.archive.activity.lock().is_handing_over = false;
+    broker.archive_work.activity.lock().is_handing_over = false;
 }
 
 impl Generation {
@@ -112,7 +111,7 @@ impl Generation {
                     break settings.primary.clone();
                 }
             };
-            broker.archive.activity.lock().is_handing_over = true;
+            broker.archive_work.activity.lock().is_handing_over = true;
             while let Err(e) = blocking(|| handover::begin(broker, &to))
                 && broker.live.load().archive.location.is_set()
             {
@@ -121,7 +120,7 @@ impl Generation {
             }
             self.close(Closing::Handover(to));
         }
-        broker.archive.activity.lock().is_handing_over = true;
+        broker.archive_work.activity.lock().is_handing_over = true;
         while broker.live.load().archive.location.is_set() {
             sleep(CHECK_INTERVAL).await;
         }
@@ -138,15 +137,15 @@ async fn write(generation: Arc<Generation>) {
         let result = tokio::select! {
             result = run_term(&generation, &settings) => result,
             () = until_changed(broker, &settings) => Ok(false),
-            () = until_gone(broker) => Ok(false),
+            () = broker.archive_work.journal.until_gone(broker) => Ok(false),
         };
         // A deletion ends the term, and the next term must not continue a journal whose earlier entries are gone.
-        broker.archive.journal.expire();
+        broker.archive_work.journal.expire();
         match result {
             Ok(true) => return,
             Ok(false) => {}
             Err(e) => {
-                broker.archive.activity.lock().on_failure(e);
+                broker.archive_work.activity.lock().on_failure(e);
                 sleep(RETRY_DELAY).await;
             }
         }
@@ -165,7 +164,7 @@ async fn run_term(generation: &Generation, settings: &ArchiveSettings) -> Result
     // A hole in the journal must not be filled.
     journal.refresh_fully().await?;
     if journal.state().next != read {
-        broker.archive.journal.set(&settings.location, journal);
+        broker.archive_work.journal.set(&settings.location, journal);
         return Ok(false);
     }
     if decision == Serving::Begin {
@@ -207,7 +206,7 @@ async fn until_changed(broker: &Broker, used: &ArchiveSettings) {
         }
         if matches!(broker.archive.view(), View::Known { state, .. } if state.timeline.end == broker.store.written())
         {
-            broker.archive.activity.lock().on_caught_up(now);
+            broker.archive_work.activity.lock().on_caught_up(now);
         }
     }
 }
@@ -224,7 +223,7 @@ impl Writing<'_> {
                 && broker.role.is_master()
                 && is_close
                 && !state.timeline.snapshots.is_empty()
-                && !broker.archive.activity.lock().is_failing()
+                && !broker.archive_work.activity.lock().is_failing()
                 && self.group.list(journal::CHECKPOINTS).await.is_ok()
             {
                 self.generation.hand_over.notify_one();
@@ -295,7 +294,7 @@ impl Master for Writing<'_> {
             return false;
         }
         checked.1 = Instant::now();
-        blocking(|| retention::needed(self.broker)) > last.needed
+        blocking(|| needed::log_start(self.broker)) > last.needed
     }
 
     fn closing(&self) -> Option<Closing> {
@@ -308,14 +307,15 @@ impl Master for Writing<'_> {
 
     fn report(&self, progress: Progress) {
         let archive = &self.broker.archive;
+        let activity = &self.broker.archive_work.activity;
         match progress {
             Progress::Journal(state) => {
-                archive.activity.lock().on_success();
+                activity.lock().on_success();
                 serving::on_state(self.broker, &self.group, &state);
             }
             Progress::CaughtUp(at) => {
                 archive.lease.renew(at.into_std());
-                archive.activity.lock().on_caught_up(at.into_std());
+                activity.lock().on_caught_up(at.into_std());
             }
             // A new archive has no standby yet, and its backlog may take hours.
             Progress::Behind(at) => {
@@ -324,8 +324,8 @@ impl Master for Writing<'_> {
                     archive.lease.renew(at.into_std());
                 }
             }
-            Progress::Failed(e) => archive.activity.lock().on_failure(e),
-            Progress::Checked(damage) => archive.activity.lock().on_checked(damage),
+            Progress::Failed(e) => activity.lock().on_failure(e),
+            Progress::Checked(damage) => activity.lock().on_checked(damage),
         }
     }
 }

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::status::Activity;
-use super::{View, journal};
+use super::View;
+use super::activity::Activity;
 use crate::broker::Broker;
 
 /// Maximum time between two reads of the journal by a slave.
@@ -38,7 +38,7 @@ pub(super) fn identity(broker: &Broker) -> Identity {
 pub(super) async fn until_configured(broker: &Broker) {
     let mut settings = broker.live.changes();
     while !broker.live.load().archive.location.is_set() {
-        *broker.archive.activity.lock() = Activity::default();
+        *broker.archive_work.activity.lock() = Activity::default();
         // Cannot fail: the broker owns the sender.
         let _ = settings.changed().await;
     }
@@ -48,7 +48,7 @@ pub(super) async fn until_configured(broker: &Broker) {
 pub(super) async fn observe(broker: &Broker) -> Result<(Journal, Serving)> {
     let archive = &broker.archive;
     let location = broker.live.load().archive.location.clone();
-    let journal = journal::read(broker, &location, &broker.config.name).await?;
+    let journal = broker.archive_work.journal.read(broker, &location, &broker.config.name).await?;
     let decision = claim::decide_serving(journal.state(), &archive.record(), &identity(broker));
     let decision = decision.inspect_err(|_| archive.publish(View::Unknown))?;
     match &decision {
@@ -68,7 +68,7 @@ pub(super) fn on_state(broker: &Broker, group: &Group, state: &Arc<State>) {
     // The packs may hold another history until a new master has compared its log with the archive, and until this broker
     // has joined that master.
     let is_compared = broker.failover.is_none()
-        || archive.activity.lock().role != ArchiveRole::Primary
+        || broker.archive_work.activity.lock().role != ArchiveRole::Primary
         || state.term().is_some_and(|term| term.epoch == broker.store.epochs().promised);
     let limit = if is_compared { u64::MAX } else { archive.record().packed_end };
     archive.has_lite_topics.store(broker.topics.has_lite(), Relaxed);
@@ -110,8 +110,8 @@ async fn poll(broker: Arc<Broker>) {
         until_configured(&broker).await;
         match observe(&broker).await {
             Ok((journal, Serving::Demoted)) => return demote(&broker, journal.state()),
-            Ok(_) | Err(Error::Superseded) => broker.archive.activity.lock().on_success(),
-            Err(e) => broker.archive.activity.lock().on_failure(e),
+            Ok(_) | Err(Error::Superseded) => broker.archive_work.activity.lock().on_success(),
+            Err(e) => broker.archive_work.activity.lock().on_failure(e),
         }
         let interval = broker.live.load().archive.interval;
         sleep(interval.min(MAX_POLL_INTERVAL)).await;

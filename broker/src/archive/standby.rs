@@ -20,9 +20,9 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use self::copy::wants_copy;
+use super::activity::Activity;
 use super::record::{CopyProgress, Saved};
-use super::status::{self, Activity};
-use super::{View, journal, serving};
+use super::{View, serving, status};
 use crate::broker::Broker;
 use crate::clock::blocking;
 
@@ -57,7 +57,11 @@ fn is_new(broker: &Broker, saved: &Saved) -> bool {
 pub fn begin(broker: &Broker, health: &Health) {
     const MESSAGE: &str = "reading the archive";
     broker.role.step_down();
-    broker.archive.activity.lock().on_following(ArchiveRole::Restoring, ArchiveReason::Restoring, MESSAGE);
+    broker.archive_work.activity.lock().on_following(
+        ArchiveRole::Restoring,
+        ArchiveReason::Restoring,
+        MESSAGE,
+    );
     health.set_not_ready(MESSAGE);
 }
 
@@ -89,7 +93,7 @@ pub async fn follow(
     };
     task.shutdown().await;
     if may_serve {
-        *broker.archive.activity.lock() = Activity::default();
+        *broker.archive_work.activity.lock() = Activity::default();
         health.set_not_ready("starting");
         // Both have positions of the log as it was before.
         broker.metadata.begin_generation(&broker.store);
@@ -142,8 +146,8 @@ impl Standby {
             let is_ready = self.health.ready().is_ok();
             match &next {
                 Ok(Next::Serve) => return,
-                Ok(_) => broker.archive.activity.lock().on_success(),
-                Err(e) => broker.archive.activity.lock().on_failure(e.clone()),
+                Ok(_) => broker.archive_work.activity.lock().on_success(),
+                Err(e) => broker.archive_work.activity.lock().on_failure(e.clone()),
             }
             let status = status::build(&broker).unwrap_or_default();
             match status.reason {
@@ -215,7 +219,7 @@ impl Standby {
                 Ok(Next::Pause)
             }
             Following::Standby { until_ms, claim } => {
-                broker.archive.activity.lock().role = ArchiveRole::Standby;
+                broker.archive_work.activity.lock().role = ArchiveRole::Standby;
                 serving::on_state(&broker, journal.group(), &state);
                 if !self.catch_up(&journal, Goal { time_ms: until_ms, is_copy: false }).await? {
                     return Ok(Next::Continue);
@@ -242,16 +246,16 @@ impl Standby {
         if self.location != *location {
             (self.location, self.follower, self.groups) = (location.clone(), Follower::default(), Vec::new());
         }
-        let journal = journal::read(&self.broker, location, name).await?;
+        let journal = self.broker.archive_work.journal.read(&self.broker, location, name).await?;
         if self.groups.is_empty() || self.logged.elapsed() >= 6 * PROGRESS_INTERVAL {
             (self.groups, self.logged) = (journal.group().archive().groups().await?, Instant::now());
-            self.broker.archive.activity.lock().groups.clone_from(&self.groups);
+            self.broker.archive_work.activity.lock().groups.clone_from(&self.groups);
         }
         Ok(journal)
     }
 
     fn report(&self, role: ArchiveRole, reason: ArchiveReason, message: &str) {
-        self.broker.archive.activity.lock().on_following(role, reason, message);
+        self.broker.archive_work.activity.lock().on_following(role, reason, message);
     }
 
     /// Records that the log may be replaced by the archive's. Returns false while it has messages that exist nowhere else.
@@ -273,7 +277,7 @@ impl Standby {
                     "another cluster was promoted, and the archive lacks the last {bytes} bytes of this log; to save them there and become a standby, run: gantry rejoin"
                 );
                 self.report(ArchiveRole::Standby, ArchiveReason::Diverged, &message);
-                broker.archive.activity.lock().stranded_bytes = Some(bytes);
+                broker.archive_work.activity.lock().stranded_bytes = Some(bytes);
                 return Ok(false);
             }
             stranded::save(group, broker, from, rand::random()).await?;
@@ -282,7 +286,7 @@ impl Standby {
                 bytes,
                 "saved the end of the log that the archive lacked; to send its messages again, run: gantry restore topic --stranded"
             );
-            broker.archive.activity.lock().stranded_bytes = None;
+            broker.archive_work.activity.lock().stranded_bytes = None;
         }
         broker.archive.record.update(|saved| {
             (saved.record.following, saved.record.archive) = (true, Some(current.claim.archive.clone()));
@@ -302,7 +306,7 @@ impl Standby {
             broker.truncate(at)?;
         }
         let lacking = self.follower.step(journal.group(), journal.state(), broker, goal).await?;
-        let mut activity = broker.archive.activity.lock();
+        let mut activity = broker.archive_work.activity.lock();
         activity.lacking_bytes = Some(lacking);
         if lacking == 0 {
             activity.followed_until_ms = Some(goal.time_ms.unwrap_or(journal.state().timeline.until_ms));
@@ -327,7 +331,7 @@ impl Standby {
         wait_ms: u64,
     ) -> Result<Next> {
         let (broker, state) = (self.broker.clone(), journal.state());
-        broker.archive.activity.lock().role = ArchiveRole::Restoring;
+        broker.archive_work.activity.lock().role = ArchiveRole::Restoring;
         serving::on_state(&broker, journal.group(), state);
         // Before the first snapshot there is nothing to restore, and the master has the whole log.
         let is_unfilled =

@@ -1,4 +1,4 @@
-//! Tracks how work on the archive goes, and builds the status from that. Never blocks on I/O.
+//! Builds the status of the archive from what its tasks have reported. Never blocks on I/O.
 
 use std::time::{Duration, Instant};
 
@@ -7,9 +7,9 @@ use archive::claim::Identity;
 use archive::state::Ownership;
 use archive::target::{self, format_time};
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
-use tracing::{error, info, warn};
 
 use super::View;
+use super::activity::Activity;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::role::Role;
@@ -18,67 +18,6 @@ use crate::role::Role;
 const FAILING_INTERVALS: u32 = 3;
 /// Added to those intervals before a lag is reported although no request fails.
 const SLOW_MARGIN: Duration = Duration::from_secs(30);
-
-/// What the archive's tasks have reported.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Activity {
-    pub role: ArchiveRole,
-    /// What a broker that does not serve is doing.
-    pub following: Option<(ArchiveReason, String)>,
-    pub followed_until_ms: Option<i64>,
-    pub lacking_bytes: Option<u64>,
-    pub stranded_bytes: Option<u64>,
-    pub groups: Vec<String>,
-    pub is_handing_over: bool,
-    /// The last error, and since when every attempt has failed.
-    failure: Option<(Error, Instant)>,
-    damage: Option<Error>,
-    /// When the archive last had all that this master had.
-    caught_up: Option<Instant>,
-}
-
-impl Activity {
-    pub fn is_failing(&self) -> bool {
-        self.failure.is_some()
-    }
-
-    pub fn on_success(&mut self) {
-        if self.failure.take().is_some() {
-            info!("the archive works again");
-        }
-    }
-
-    /// Logs the first of a series of errors of one kind.
-    pub fn on_failure(&mut self, e: Error) {
-        let before = self.failure.take();
-        if before.as_ref().is_none_or(|(last, _)| last.reason() != e.reason()) {
-            match e.reason() {
-                ArchiveReason::ArchiveBehind => warn!("cannot use the archive, retrying: {e}"),
-                _ => error!("cannot use the archive: {e}"),
-            }
-        }
-        self.failure = Some((e, before.map_or_else(Instant::now, |(_, since)| since)));
-    }
-
-    pub fn on_checked(&mut self, damage: Option<Error>) {
-        if let Some(e) = &damage {
-            error!("the archive is damaged: {e}");
-        }
-        self.damage = damage;
-    }
-
-    pub fn on_caught_up(&mut self, at: Instant) {
-        self.caught_up = self.caught_up.max(Some(at));
-    }
-
-    pub fn on_following(&mut self, role: ArchiveRole, reason: ArchiveReason, message: &str) {
-        let next = Some((reason, message.to_owned()));
-        if self.following != next {
-            info!("{message}");
-        }
-        (self.role, self.following) = (role, next);
-    }
-}
 
 /// Describes a standby that has caught up.
 pub(super) fn standby_message(current: &Ownership, me: &Identity) -> String {
@@ -102,7 +41,7 @@ pub(super) fn standby_message(current: &Ownership, me: &Identity) -> String {
 
 /// Returns the status of the archive, or `None` if the broker has nothing to do with one.
 pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
-    let (view, activity) = (broker.archive.view(), broker.archive.activity.lock().clone());
+    let (view, activity) = (broker.archive.view(), broker.archive_work.activity.lock().clone());
     let is_serving = activity.role == ArchiveRole::Primary;
     if is_serving && matches!(view, View::Off) {
         return None;

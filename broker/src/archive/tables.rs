@@ -10,7 +10,7 @@ use protocol::names::{METADATA_GROUP, METADATA_TOPIC, SYSTEM_GROUPS};
 use protocol::signature::Secret;
 use tracing::{info, warn};
 
-use super::retention;
+use super::{needed, retention};
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::metadata::{Change, apply};
@@ -24,7 +24,7 @@ const RESET_MS: i64 = 15 * 60_000;
 /// Copies the tables. Secrets are included only if the archive is encrypted. May block on disk I/O.
 pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables) {
     let store = &broker.store;
-    let needed = retention::needed(broker);
+    let needed = needed::log_start(broker);
     broker.metadata.without_changes(|| {
         let mut offsets = broker.offsets.all().0;
         offsets.remove(&offsets::key(METADATA_TOPIC, METADATA_GROUP));

@@ -7,7 +7,6 @@ mod copy;
 mod past;
 mod stranded;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,12 +19,12 @@ use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
 use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::HIDDEN_TOPICS;
 use protocol::requests::RestoreTopic;
-use store::{Batch, RoleGeneration};
-use tokio::sync::Notify;
+use store::Batch;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
 use super::View;
+use super::restores::{Job, Order};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::{ResponseError, append_error};
@@ -41,31 +40,6 @@ const MAX_JOBS: usize = 64;
 const MAX_UNCONFIRMED_BYTES: u64 = 4 << 20;
 const DURABLE_TIMEOUT: Duration = Duration::from_secs(60);
 const DURABLE_POLL: Duration = Duration::from_millis(2);
-
-/// The jobs by target topic.
-#[derive(Default)]
-pub struct Restores {
-    jobs: Mutex<BTreeMap<String, Arc<Job>>>,
-    queued: Mutex<Vec<Arc<Job>>>,
-    wake: Notify,
-}
-
-#[derive(PartialEq, Eq)]
-struct Order {
-    topic: String,
-    target: String,
-    time_ms: Option<i64>,
-    is_stranded: bool,
-    is_forced: bool,
-    generation: RoleGeneration,
-}
-
-struct Job {
-    order: Order,
-    progress: Mutex<TopicRestore>,
-    /// The topic as it is until it is opened, and afterwards.
-    copied: Mutex<Option<(TopicConfig, TopicConfig)>>,
-}
 
 /// Why a job failed, with the remedy.
 struct Failure(String);
@@ -93,7 +67,7 @@ pub fn on_request(broker: &Broker, r: &RestoreTopic<'_>) -> Result<TopicRestore,
         generation: broker.store.role_generation(),
     };
     check(broker, &order, &r.step)?;
-    let restores = &broker.archive.restores;
+    let restores = &broker.archive_work.restores;
     let mut jobs = restores.jobs.lock();
     jobs.retain(|_, job| job.order.generation == order.generation);
     if let Some(job) = jobs.get(&order.target).cloned() {
@@ -164,7 +138,7 @@ fn check(broker: &Broker, order: &Order, step: &str) -> Result<(), ResponseError
 
 /// Runs the jobs on the archive's threads. They end when this future is dropped.
 pub async fn run(broker: Arc<Broker>) {
-    let restores = &broker.archive.restores;
+    let restores = &broker.archive_work.restores;
     let mut tasks = JoinSet::new();
     loop {
         restores.wake.notified().await;

@@ -17,11 +17,11 @@ use parking_lot::Mutex;
 use store::Queue;
 use tokio::time::{sleep, timeout};
 
-use super::Miss;
-use crate::archive::View;
+use super::View;
+use crate::connection::error::ResponseError;
 use crate::connection::wake::WakeHandle;
+use crate::replica::Replica;
 use crate::settings::config::Config;
-use crate::tables::catalog::Catalog;
 
 /// Maximum searches at once. A request that finds no room asks again when it is woken or times out.
 const MAX_SEARCHES: usize = 16_384;
@@ -49,6 +49,26 @@ pub fn has_missed() -> bool {
 /// Call it before each attempt at a request.
 pub fn reset_missed() {
     MISSED.set(false);
+}
+
+/// Why there is no result.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Miss {
+    /// The archive has not responded yet.
+    Pending,
+    /// An object is damaged, or its key is missing.
+    Failed(String),
+}
+
+impl From<Miss> for ResponseError {
+    fn from(miss: Miss) -> ResponseError {
+        match miss {
+            Miss::Pending => ResponseError::busy(
+                "the request needs the archive, which has not responded in time; try again, or check gantry archive status",
+            ),
+            Miss::Failed(why) => ResponseError::failed(format!("read from the archive: {why}")),
+        }
+    }
 }
 
 /// The cache of a broker's archive, its running searches, and the requests that wait for them.
@@ -124,7 +144,7 @@ impl Fetches {
 /// Returns the result of a search if the cache has all that it needs, and otherwise starts it. `question` identifies it.
 /// The caller must have read the queue's bounds before, so that the packs reach at least to those.
 pub(super) fn ask<T, F>(
-    catalog: &Catalog,
+    replica: &Replica,
     kind: Search<'_>,
     question: impl Debug,
     search: impl Fn(Reader) -> F,
@@ -133,9 +153,9 @@ where
     T: Clone + Send + Sync + 'static,
     F: Future<Output = archive::Result<T>> + Send + 'static,
 {
-    let fetches = &catalog.archive.fetches;
-    let begin = catalog.store.begin();
-    let mut views = catalog.archive.views();
+    let fetches = &replica.archive.fetches;
+    let begin = replica.store.begin();
+    let mut views = replica.archive.views();
     let reader = match views.borrow_and_update().clone() {
         // A slave may begin after the last pack that it knows.
         View::Known { group, state } if state.timeline.packed_end() >= begin => {
@@ -161,10 +181,10 @@ where
         None => {
             searches.insert(key.clone(), Running { is_long, result: None });
             let fetches = fetches.clone();
-            let pulls = catalog.suspended_pulls.clone();
+            let pulls = replica.suspended_pulls.clone();
             let search = reader.map(search);
             let queue = if let Search::Queue(queue) = kind { Some(queue.clone()) } else { None };
-            catalog.archive.runtime().spawn(async move {
+            replica.archive.runtime().spawn(async move {
                 let wake = || {
                     queue.iter().for_each(|queue| pulls.wake_all(queue));
                     let waiters = std::mem::take(&mut *fetches.waiters.lock());

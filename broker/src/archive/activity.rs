@@ -1,0 +1,69 @@
+//! Tracks how work on the archive goes, and logs each change once. [`super::status`] reports it.
+
+use std::time::Instant;
+
+use archive::Error;
+use protocol::bodies::archive::{ArchiveReason, ArchiveRole};
+use tracing::{error, info, warn};
+
+/// What the archive's tasks have reported.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Activity {
+    pub role: ArchiveRole,
+    /// What a broker that does not serve is doing.
+    pub following: Option<(ArchiveReason, String)>,
+    pub followed_until_ms: Option<i64>,
+    pub lacking_bytes: Option<u64>,
+    pub stranded_bytes: Option<u64>,
+    pub groups: Vec<String>,
+    pub is_handing_over: bool,
+    /// The last error, and since when every attempt has failed.
+    pub failure: Option<(Error, Instant)>,
+    pub damage: Option<Error>,
+    /// When the archive last had all that this master had.
+    pub caught_up: Option<Instant>,
+}
+
+impl Activity {
+    pub fn is_failing(&self) -> bool {
+        self.failure.is_some()
+    }
+
+    pub fn on_success(&mut self) {
+        if self.failure.take().is_some() {
+            info!("the archive works again");
+        }
+    }
+
+    /// Logs the first of a series of errors of one kind.
+    pub fn on_failure(&mut self, e: Error) {
+        let before = self.failure.take();
+        if before.as_ref().is_none_or(|(last, _)| last.reason() != e.reason()) {
+            match e.reason() {
+                ArchiveReason::ArchiveBehind => warn!("cannot use the archive, retrying: {e}"),
+                _ => error!("cannot use the archive: {e}"),
+            }
+        }
+        self.failure = Some((e, before.map_or_else(Instant::now, |(_, since)| since)));
+    }
+
+    pub fn on_checked(&mut self, damage: Option<Error>) {
+        if let Some(e) = &damage {
+            error!("the archive is damaged: {e}");
+        }
+        self.damage = damage;
+    }
+
+    pub fn on_caught_up(&mut self, at: Instant) {
+        self.caught_up = self.caught_up.max(Some(at));
+    }
+
+    pub fn on_following(&mut self, role: ArchiveRole, reason: ArchiveReason, message: &str) {
+        let next = Some((reason, message.to_owned()));
+        if self.following != next {
+            info!("{message}");
+        }
+        (self.role, self.following) = (role, next);
+    }
+}
+

@@ -1,0 +1,61 @@
+//! Which part of the log a new replica needs on its disk. That depends on every subsystem that cannot read from packs.
+
+use std::io;
+
+use protocol::names::CHECK_MAX_TIME_TOPIC;
+use tracing::warn;
+
+use super::View;
+use crate::broker::Broker;
+use crate::pop;
+use crate::reads::cursor::first_entry;
+use crate::schedule::retention::first_pending;
+
+/// Returns the start of the first segment that a new replica needs. It reads older messages from packs. May block on disk
+/// I/O.
+pub fn log_start(broker: &Broker) -> u64 {
+    let begin = broker.store.begin();
+    let first = first_needed(broker).unwrap_or_else(|e| {
+        warn!("a new replica will copy the whole log, because what it needs is unknown: {e}");
+        begin
+    });
+    first.max(begin) - first.saturating_sub(begin) % broker.config.segment_bytes
+}
+
+fn first_needed(broker: &Broker) -> io::Result<u64> {
+    let View::Known { state, .. } = broker.archive.view() else { return Ok(0) };
+    let store = &broker.store;
+    let packed_end = state.timeline.packed_end();
+    if packed_end <= store.begin() || broker.topics.has_lite() {
+        return Ok(0);
+    }
+    let mut pending = first_pending(broker)?;
+    if pending.is_none() {
+        store.flush_now();
+        pending = first_pending(broker)?;
+    }
+    let mut first =
+        packed_end.min(pending.unwrap_or(0)).min(pop::snapshot_position(store)?.unwrap_or(u64::MAX));
+    // MQTT sessions read only from disk.
+    let unread = broker.mqtt.first_unread(broker).map_err(|e| io::Error::other(e.remark))?;
+    first = first.min(unread.unwrap_or(u64::MAX));
+    // An administrator may resume a discarded half message, which is read only from disk.
+    if let Some(queue) = store.queue(CHECK_MAX_TIME_TOPIC, 0) {
+        first = first_entry(&queue, 0)?.map_or(first, |entry| entry.physical.min(first));
+    }
+    // After a failover, running consumers should not depend on the storage unless they already do.
+    for (key, queues) in broker.offsets.all().0 {
+        let is_connected = |(topic, group): &(&str, &str)| {
+            matches!(broker.clients.subscription(group, topic), Some(Some(_)))
+        };
+        let Some((topic, _)) = key.rsplit_once('@').filter(is_connected) else { continue };
+        for (id, offset) in queues {
+            let offset = offset.max(0) as u64;
+            if let Some(queue) = store.queue(topic, id as u32).filter(|queue| queue.bounds().0 <= offset) {
+                first = first_entry(&queue, offset)?.map_or(first, |entry| entry.physical.min(first));
+            }
+        }
+    }
+    Ok(first)
+}
+
