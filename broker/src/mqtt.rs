@@ -4,7 +4,7 @@
 //! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
 //! - `renamed`: sessions in a copy of the cluster; `places`: where the rows are in the journal
 //! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
-//! - Requests: `write`, `read`, `lease`, `queries`
+//! - [`requests`] dispatches to `write`, `read`, `lease`, `queries`
 
 mod change;
 mod decide;
@@ -16,6 +16,7 @@ mod places;
 mod queries;
 mod read;
 mod renamed;
+pub mod requests;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -26,11 +27,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use protocol::binary::Binary;
-use protocol::codes::RequestCode;
 use store::RoleGeneration;
 
 use self::state::State;
-use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
@@ -57,36 +56,6 @@ struct Cache {
     loaded: Option<(RoleGeneration, State)>,
     /// Why there is no state, and since when.
     failure: Option<(Instant, String)>,
-}
-
-/// Handles one of the requests of [`protocol::mqtt`].
-///
-/// # Errors
-/// The body is malformed, or the journal cannot be read or written.
-pub fn dispatch(broker: &Broker, code: RequestCode, body: &[u8]) -> Result<HandlerResult, ResponseError> {
-    let mqtt = &broker.mqtt;
-    match code {
-        RequestCode::MQTT_WRITE => write::write(broker, decode(body)?),
-        RequestCode::MQTT_READ => read::read(broker, decode(body)?),
-        RequestCode::MQTT_LEASE => lease::renew(broker, &decode(body)?),
-        RequestCode::MQTT_RETAINED => queries::retained(broker, &decode(body)?),
-        RequestCode::MQTT_FETCH => queries::fetch(broker, decode(body)?),
-        RequestCode::MQTT_DELETE => write::delete(broker, &decode(body)?),
-        RequestCode::MQTT_GET_SESSION => {
-            let key = decode(body)?;
-            mqtt.query(broker, |state| state.find(&key).map(|(_, session)| session.state.clone()))
-        }
-        RequestCode::MQTT_LIST_SESSIONS => {
-            let request = decode(body)?;
-            mqtt.query(broker, |state| queries::sessions(state, &request))
-        }
-        RequestCode::MQTT_BACKLOG => {
-            let name: String = decode(body)?;
-            blocking(|| mqtt.query(broker, |state| queries::backlog(state, &name)))
-        }
-        RequestCode::MQTT_STATUS => mqtt.query(broker, queries::status),
-        other => Err(ResponseError::not_supported(other.name())),
-    }
 }
 
 impl Mqtt {
@@ -174,6 +143,3 @@ fn when_durable(catalog: &Catalog, generation: RoleGeneration, body: &impl Binar
     HandlerResult::bytes(body.to_bytes()).defer_until(condition)
 }
 
-fn decode<T: Binary>(body: &[u8]) -> Result<T, ResponseError> {
-    T::from_bytes(body).map_err(|e| ResponseError::failed(format_args!("read the request's body: {e}")))
-}

@@ -44,7 +44,7 @@ pub fn dispatch(
         check_on_slave(caller.code)?;
     }
     if caller.code.is_mqtt_request() {
-        return crate::mqtt::dispatch(broker, caller.code, frame.body);
+        return crate::mqtt::requests::dispatch(broker, caller.code, frame.body);
     }
     let request = Request { broker, peer, frame };
     let raw_body = frame.body;
