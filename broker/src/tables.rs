@@ -3,7 +3,7 @@
 //! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`users`]; [`limits`] bounds the first three
 //! - In memory only: [`clients`], [`locks`], [`requesters`], and pending offset [`resets`]
 //!
-//! [`catalog`] and [`cascade`] change them. [`usage`], [`budget`] and [`share`] count what each tenant holds of a limit.
+//! [`catalog`] and [`cascade`] change them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
 
 pub mod budget;
 pub mod cascade;
@@ -18,6 +18,7 @@ pub mod reconcile;
 pub mod requesters;
 pub mod resets;
 pub mod share;
+pub mod tenant;
 pub mod topics;
 pub mod usage;
 pub mod users;

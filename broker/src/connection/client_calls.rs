@@ -11,9 +11,9 @@ use protocol::frame::FrameView;
 use tokio::sync::Notify;
 
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
 use crate::connection::wake::WakeHandle;
 use crate::tables::budget::{Budget, Reservation};
+use crate::tables::tenant::Tenant;
 
 /// Time that a client has to respond, as in Java.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

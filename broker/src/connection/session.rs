@@ -21,10 +21,11 @@ use crate::connection::error::append_error;
 use crate::connection::forward::{ForwardAction, Forwarder};
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
 use crate::connection::router;
-use crate::connection::tenant::Tenant;
+use crate::connection::tenant;
 use crate::connection::throttle::{self, Throttle};
 use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
 use crate::handlers::{auto_create, clients, send_reply};
+use crate::tables::tenant::Tenant;
 use crate::writes::append::{self, Appended};
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
@@ -127,14 +128,14 @@ impl BrokerSession {
             self.on_send(frame, out);
         } else {
             // The request was queued, so the cache may hold the signer of a later one.
-            Tenant::scope(Tenant::of(&self.broker, &self.peer, frame, None), || self.dispatch(frame, out));
+            Tenant::scope(tenant::of(&self.broker, &self.peer, frame, None), || self.dispatch(frame, out));
         }
     }
 
     /// Handles any request other than a send. Not inlined, to keep the stack frame of the send path small.
     #[inline(never)]
     fn on_request(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
-        let tenant = Tenant::of(&self.broker, &self.peer, frame, self.auth_cache.user());
+        let tenant = tenant::of(&self.broker, &self.peer, frame, self.auth_cache.user());
         Tenant::scope(tenant, || self.dispatch(frame, out));
     }
 

@@ -12,7 +12,7 @@ use protocol::requests::SendMessage;
 
 use crate::connection::caller::{is_reply, is_send};
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
+use crate::tables::tenant::Tenant;
 
 /// Replaces [`MAX_THROTTLE_DELAY`] for one-way requests, whose senders have no timeout and cannot see a rejection. It is
 /// below the default of `frameTimeoutMillis`.

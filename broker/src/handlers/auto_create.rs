@@ -16,8 +16,9 @@ use super::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
 use crate::broker::Broker;
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::response::HandlerResult;
-use crate::connection::tenant::Tenant;
+use crate::connection::tenant;
 use crate::name_servers::after_registration;
+use crate::tables::tenant::Tenant;
 use crate::tables::topics;
 use crate::writes::append::{self, Appended};
 
@@ -30,7 +31,7 @@ pub fn send(
     last: &mut LastTopic,
 ) -> Result<HandlerResult, ResponseError> {
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
-    Tenant::scope(Tenant::of(broker, peer, frame, None), || create_topic(broker, &request))?;
+    Tenant::scope(tenant::of(broker, peer, frame, None), || create_topic(broker, &request))?;
     Ok(after_registration(broker, store_unbatched(broker, address, peer, frame, last)?))
 }
 

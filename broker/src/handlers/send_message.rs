@@ -21,12 +21,13 @@ use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::connection::caller::Caller;
 use crate::connection::error::{ResponseError, append_error};
-use crate::connection::tenant::Tenant;
+use crate::connection::tenant;
 use crate::handlers::{send_back, send_reply};
 use crate::pop::priority;
 use crate::role::Role;
 use crate::schedule::pending;
 use crate::settings::live::FlushMode;
+use crate::tables::tenant::Tenant;
 use crate::tables::topics::MAX_QUEUES;
 use crate::timer;
 use crate::transactions::half;
@@ -192,7 +193,7 @@ fn divert_retry(
     frame: &FrameView<'_>,
     request: &mut SendMessage<'_>,
 ) -> Result<(), ResponseError> {
-    Tenant::scope(Tenant::of(broker, peer, frame, None), || send_back::divert(broker, request))
+    Tenant::scope(tenant::of(broker, peer, frame, None), || send_back::divert(broker, request))
 }
 
 /// Finds the queue a send goes to.
@@ -450,7 +451,7 @@ fn push_timer(
     let properties = properties::with(record.properties, properties::names::UNIQ_KEY, &id);
     let record = NewRecord { properties: &properties, ..record };
 
-    match Tenant::share_of_send(broker, frame, record.topic) {
+    match tenant::share_of_send(broker, frame, record.topic) {
         Some(share) => broker.timers.schedule_within_share(broker, batch, &record, due_ms, share)?,
         None => broker.timers.schedule(broker, batch, &record, due_ms)?,
     };
@@ -505,7 +506,7 @@ fn push_half(
         return illegal("a half message needs its producer group (PGROUP) for transaction checks");
     }
 
-    let share = Tenant::share_of_send(broker, frame, record.topic);
+    let share = tenant::share_of_send(broker, frame, record.topic);
     broker.transactions.admit_half(broker, record.topic, share, batch.role_generation())?;
 
     let topic = names::HALF_TOPIC;

@@ -10,11 +10,11 @@ use remoting::Mailbox;
 
 use super::Name;
 use super::subscriptions::Subscriptions;
-use crate::connection::tenant::Tenant;
 use crate::connection::wake::WakeHandle;
 use crate::pop::queue_state::QueueState;
 use crate::tables::budget::{Reservation, shrink};
 use crate::tables::share::Holder;
+use crate::tables::tenant::Tenant;
 
 /// Key of the single inbox that all clients of a wildcard group share.
 const ALL_CLIENTS: &str = "*";

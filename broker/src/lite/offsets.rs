@@ -5,9 +5,9 @@ use protocol::names::LITE_TOPIC;
 
 use super::directory::LiteTopic;
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
 use crate::tables::catalog::Catalog;
 use crate::tables::limits;
+use crate::tables::tenant::Tenant;
 
 /// The offset table is written and replicated key by key, so slots are spread over keys `rmq_sys_gantry_lite_N@group`.
 /// This value is part of the on-disk format and must not change.

@@ -18,7 +18,7 @@ use super::{Name, State, checks, with_state};
 use crate::broker::Broker;
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::response::HandlerResult;
-use crate::connection::tenant::Tenant;
+use crate::connection::tenant;
 use crate::handlers::auto_create::OwnedReply;
 use crate::handlers::send_message::{self, LastTopic, SendError};
 use crate::tables::share::Share;
@@ -47,7 +47,7 @@ pub fn send(
     })?;
     let names = lite_topics(broker, &request, frame.body).map_err(ResponseError::illegal_message)?;
     let context = &broker.lite_context();
-    let share = Tenant::share_of_send(broker, frame, &request.topic);
+    let share = tenant::share_of_send(broker, frame, &request.topic);
     let (stored, ack_condition) = with_state(context, |state| {
         store(broker, state, &request.topic, &names, share, &mut batch, received_at)
     })?;

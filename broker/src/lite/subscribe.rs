@@ -17,8 +17,8 @@ use super::{LiteContext, Name, State, checks, offsets, with_state};
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
-use crate::connection::tenant::Tenant;
 use crate::tables::budget;
+use crate::tables::tenant::Tenant;
 
 const FROM_FIRST: OffsetOption = OffsetOption { kind: Some(OffsetKind::Offset), value: 0 };
 /// Approximate memory of one lite topic in an inbox.

@@ -14,10 +14,10 @@ use super::checkpoint::{Journal, Row};
 use super::subscription::{Slot, Subscription, start_at};
 use super::waiters::Polling;
 use crate::clock::now_ms;
-use crate::connection::tenant::Tenant;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets;
 use crate::tables::share::Holder;
+use crate::tables::tenant::Tenant;
 
 /// Maximum number of remembered group deletions.
 const MAX_DELETIONS: usize = 1024;

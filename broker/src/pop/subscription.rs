@@ -17,10 +17,10 @@ use super::queue_state::QueueState;
 use crate::archive::cold;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
 use crate::reads::in_memory;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
+use crate::tables::tenant::Tenant;
 
 /// How long to wait for the lock before yielding the worker thread. A task that holds it for longer than this is
 /// probably blocked on disk I/O.

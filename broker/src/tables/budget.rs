@@ -10,8 +10,8 @@ use remoting::Caller;
 use remoting::shares::{Exceeded, Shares, decide};
 
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
 use crate::settings::config::Config;
+use crate::tables::tenant::Tenant;
 
 /// Memory of a suspended request that the limits on their number cover. Only the excess is reserved, so that ordinary
 /// long polls keep working when the memory is used up.

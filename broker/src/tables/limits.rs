@@ -6,9 +6,9 @@ use protocol::bodies::topic_config::TopicConfig;
 use remoting::shares;
 
 use crate::connection::error::ResponseError;
-use crate::connection::tenant::Tenant;
 use crate::tables::budget;
 use crate::tables::catalog::Catalog;
+use crate::tables::tenant::Tenant;
 use crate::tables::usage::Size;
 
 /// Usage, in percent of a limit, from which a warning is raised.

@@ -8,7 +8,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use remoting::Caller;
 
-use crate::connection::tenant::Tenant;
+use crate::tables::tenant::Tenant;
 
 /// Approximate memory that a string in a collection takes beside its text.
 const STRING_BYTES: usize = 40;

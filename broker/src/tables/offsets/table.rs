@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use remoting::shares::Shares;
 
 use super::Queues;
-use crate::connection::tenant::Tenant;
 use crate::tables::share::Holder;
+use crate::tables::tenant::Tenant;
 
 type Index = BTreeSet<(Box<str>, Box<str>)>;
 
