@@ -115,5 +115,6 @@ pub async fn has_kinds(
             Err(error) => return Err(error),
         }
     }
+
     Ok(true)
 }

@@ -67,6 +67,7 @@ impl Executor {
     /// The API server or a member returned an error. The step may or may not have taken effect.
     pub async fn execute(&self, view: &ClusterView, action: &Action) -> Result<StepOutcome, Failure> {
         self.ensure_leader()?;
+
         match action {
             Action::AddFinalizer => self.set_finalizer(view, true).await,
             Action::RemoveFinalizer => self.set_finalizer(view, false).await,
@@ -166,6 +167,7 @@ impl Executor {
         } else {
             finalizers.remove(FINALIZER)
         };
+
         let patched =
             self.patch_cluster(cluster, json!({ "finalizers": finalizers }), "set finalizers of").await?;
         if finalizers.is_empty() && cluster.deleting {
@@ -173,6 +175,7 @@ impl Executor {
         } else {
             self.cache_cluster(cluster, patched);
         }
+
         Ok(StepOutcome::Done)
     }
 
@@ -213,12 +216,14 @@ impl Executor {
         status: &ClusterStatus,
     ) -> Result<StepOutcome, Failure> {
         self.ensure_leader()?;
+
         let cluster = &view.addresses.cluster;
         let resource = api::clusters();
         let mut object = DynamicObject::new(&cluster.name, &resource).within(&cluster.namespace);
         object.metadata.resource_version = Some(cluster.resource_version.clone());
         object.metadata.uid = Some(cluster.uid.clone());
         object.data = json!({ "status": status });
+
         let params = PostParams { field_manager: Some(STATUS_MANAGER.to_owned()), ..PostParams::default() };
         let clusters = self.objects(view, &resource);
         let operation = format!("write status of {}", cluster.name);
@@ -238,11 +243,13 @@ impl Executor {
         let operation = format!("create {reference}");
         let fallback = without_cluster_ip(&json).map(to_dynamic_object).transpose()?;
         let object = to_dynamic_object(json)?;
+
         let create = async |object| {
             // The lease may have expired during a delay.
             self.ensure_leader()?;
             Failure::with_timeout(&operation, objects.create(&params, object)).await
         };
+
         if fallback.is_some() {
             tokio::time::sleep_until(view.read_at + CLUSTER_IP_RELEASE_DELAY).await;
         }
@@ -260,6 +267,7 @@ impl Executor {
                 created = create(&fallback).await?;
             }
         }
+
         match created {
             Ok(created) => self.written(view, reference, created),
             Err(kube::Error::Api(status)) if status.code == 409 && status.reason == "AlreadyExists" => {
@@ -279,6 +287,7 @@ impl Executor {
         let reference = &object.reference;
         let objects = self.objects(view, &api::resource(reference.kind));
         let operation = format!("apply {reference}");
+
         let mut attempts_left = MAX_APPLY_ATTEMPTS;
         loop {
             attempts_left -= 1;
@@ -293,6 +302,7 @@ impl Executor {
                     why: "the object has changed since it was read".to_owned(),
                 });
             }
+
             let patch = patch::patch(object, &live);
             match send_patch(&objects, &reference.name, CHILD_MANAGER, patch, &operation).await {
                 // The object's controller is probably updating its status. Retry.
@@ -318,6 +328,7 @@ impl Executor {
         let operation = format!("delete {reference}");
         let params = params.preconditions(preconditions(uid, None));
         let response = Failure::request(&operation, objects.delete(&reference.name, &params)).await?;
+
         // The response may be the object itself, which stays until its finalizers are removed or its pods' grace period
         // ends.
         match response.left() {
@@ -329,6 +340,7 @@ impl Executor {
                 self.caches.children_of(reference.kind).remove(namespace, &reference.name, uid, None);
             }
         }
+
         Ok(StepOutcome::Done)
     }
 
@@ -346,6 +358,7 @@ impl Executor {
             "metadata": { "name": pod, "namespace": view.addresses.cluster.namespace },
             "deleteOptions": { "preconditions": { "uid": uid, "resourceVersion": version } },
         });
+
         let operation = format!("evict {pod}");
         let params = PostParams::default();
         // `Api::evict` does not send preconditions.
@@ -373,6 +386,7 @@ impl Executor {
         patch["metadata"]["uid"] = json!(uid);
         let operation = format!("patch {} {name}", resource.kind);
         let patched = send_patch(&objects, name, CHILD_MANAGER, patch, &operation).await?;
+
         match resource.kind.as_str() {
             "Pod" => cache_object(&self.caches.pods, &view.addresses.cluster, name, patched),
             _ => cache_object(&self.caches.claims, &view.addresses.cluster, name, patched),

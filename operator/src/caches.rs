@@ -114,6 +114,7 @@ impl<T: Cacheable> Cache<T> {
         if self.tombstones.lock().iter().any(is_removed) {
             return false;
         }
+
         // The cluster label may have changed, and an object belongs to only one cluster.
         for (other, by_name) in entries.iter_mut() {
             if other.namespace == key.namespace
@@ -123,11 +124,13 @@ impl<T: Cacheable> Cache<T> {
                 by_name.remove(name);
             }
         }
+
         let by_name = entries.entry(key.clone()).or_default();
         let cached = by_name.get(name).filter(|cached| cached.uid == entry.uid);
         if cached.is_some_and(|cached| is_older(&entry.resource_version, &cached.resource_version)) {
             return false;
         }
+
         let changed = cached.is_none_or(|cached| cached.value.differs(&entry.value));
         by_name.insert(name.to_owned(), Arc::new(entry));
         changed
@@ -150,6 +153,7 @@ impl<T: Cacheable> Cache<T> {
             }
             tombstones.push_back((uid.to_owned(), version.unwrap_or_default().to_owned()));
         }
+
         let has_uid = |by_name: &EntriesByName<T>| by_name.get(name).is_some_and(|cached| cached.uid == uid);
         let key =
             entries.iter().find(|(key, by_name)| key.namespace == namespace && has_uid(by_name))?.0.clone();
@@ -170,6 +174,7 @@ impl<T: Cacheable> Cache<T> {
             if namespace.is_some_and(|namespace| namespace != key.namespace) {
                 return true;
             }
+
             let before = by_name.len();
             by_name.retain(|name, _| listed(&key.namespace, name));
             if by_name.len() < before {
@@ -252,6 +257,7 @@ impl Cacheable for Json {
                 annotations.remove(DESIRED_STATE_HASH);
             }
         }
+
         let text = serde_json::to_vec(&object).map_err(|error| error.to_string())?;
         Ok(Json(text.into_boxed_slice()))
     }

@@ -33,6 +33,7 @@ pub fn decide(
             Err(_) if is_finalizing => manifest::read_for_deletion(cluster),
             read => read,
         };
+
     // The API server compares an edit with the previous manifest, but not a new object with its predecessor's.
     let inherited = last_accepted.filter(|_| observed.inherits_manifest && !is_finalizing);
     let inherited = inherited
@@ -40,6 +41,7 @@ pub fn decide(
     let read = read.and_then(|read| {
         inherited.map_or(Ok(()), |before| manifest::check_edit(&before, &read)).map(|()| read)
     });
+
     let rejected = match read {
         Ok(validated) => {
             let plan = planner::plan(&validated, observed, now);
@@ -52,6 +54,7 @@ pub fn decide(
             Plan { status: planner::rejected_status(&problems, observed, now), ..Plan::default() }
         }
     };
+
     // Do not fall back if the rejected spec pauses the cluster, or if the cluster is being deleted.
     let is_paused = cluster["spec"]["paused"] == true;
     // If a key was dropped, the stored spec can equal the accepted one. The cluster must still be reconciled with it.
@@ -70,6 +73,7 @@ pub fn decide(
         let plan = planner::plan(&manifest::read(&last_accepted).ok()?, observed, now);
         (!plan.rejected).then_some(plan)
     });
+
     let ignored = spec_ignored_event(&rejected.status);
     let mut plan = match plan {
         Some(plan) => Plan { status: with_conditions_of(&rejected.status, plan.status), ..plan },
@@ -100,6 +104,7 @@ fn with_conditions_of(rejected: &ClusterStatus, mut status: ClusterStatus) -> Cl
             *condition = reported.clone();
         }
     }
+
     // The current generation has been processed, although the remaining work comes from the last accepted spec.
     status.observed_generation = rejected.observed_generation;
     status

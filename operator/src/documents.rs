@@ -104,6 +104,7 @@ impl DocumentReconciler {
         if !self.watches(&key.namespace) {
             return Ok(ReconcileResult::Done);
         }
+
         let cached = self.caches.list(key);
         let objects = self.objects();
         let Some((addresses, snapshot)) = self.snapshot(key)? else {
@@ -115,6 +116,7 @@ impl DocumentReconciler {
         if snapshot.is_skipped {
             return Ok(ReconcileResult::RequeueAfter(RESYNC));
         }
+
         let record = objects.record(key).await?;
         let documents = cached.iter().map(|entry| entry.value.document.clone()).collect();
         let mut input = PlanInput { documents, claims: record.claims(), ..PlanInput::default() };
@@ -137,6 +139,7 @@ impl DocumentReconciler {
         objects
             .write_record(&addresses.cluster, &record, &plan, input.cluster.common_metadata.as_ref())
             .await?;
+
         self.clusters.executor.ensure_leader()?;
         let failures = session.execute(&mut plan).await;
         match (failures.first(), plan.calls.first()) {
@@ -148,6 +151,7 @@ impl DocumentReconciler {
             }
             (None, None) => {}
         }
+
         self.report(&cached, plan.outcomes, &input).await?;
         Ok(if cached.is_empty() && plan.claims.is_empty() {
             ReconcileResult::Done
@@ -172,11 +176,13 @@ impl DocumentReconciler {
         else {
             return Ok(None);
         };
+
         let spec = entry.value.to_value()["spec"].take();
         let config =
             observer.caches.children_of(Kind::ConfigMap).get(key, &addresses.names().client_config());
         let config =
             config.and_then(|config| serde_json::from_value(config.value.to_value()["data"].take()).ok());
+
         let snapshot = ClusterSnapshot {
             uid: addresses.cluster.uid.clone(),
             is_skipped: spec["paused"] == true
@@ -205,8 +211,10 @@ impl DocumentReconciler {
             let accepted = self.clusters.observer.cached(key)?.and_then(|view| view.accepted());
             selector = Selector::read(&accepted.unwrap_or_default()["allowedNamespaces"]);
         }
+
         let mut allowed = BTreeSet::new();
         let Ok(selector) = selector else { return Ok(allowed) };
+
         let others: BTreeSet<&String> = input
             .documents
             .iter()
@@ -221,6 +229,7 @@ impl DocumentReconciler {
                 allowed.insert(namespace.clone());
             }
         }
+
         Ok(allowed)
     }
 
@@ -258,6 +267,7 @@ impl DocumentReconciler {
                 wanted.extend(document.secrets().into_iter().map(|name| (document.namespace.clone(), name)));
             }
         }
+
         let found =
             run_all(wanted.iter().map(|(namespace, name)| objects.secret(namespace, name).boxed()).collect())
                 .await?;
@@ -291,6 +301,7 @@ impl DocumentReconciler {
     ) -> Result<(), Failure> {
         let objects = self.objects();
         let document = &cached.value.document;
+
         let mut written = Ok(());
         if let Some(change) = outcome.secret.take() {
             let found = input.secrets.get(&(document.namespace.clone(), document.credentials_secret()));
@@ -299,8 +310,10 @@ impl DocumentReconciler {
                 .await
                 .inspect_err(|error| outcome.fail(&error.to_string()));
         }
+
         let needs_finalizer = if document.deleting { !outcome.release } else { document.reclaims() };
         let version = objects.set_finalizer(cached, needs_finalizer).await?;
+
         let status = outcome.status(document, Timestamp::now());
         if outcome.reason == Reason::Deleted {
             tracing::info!(document = document.path(), "{}", outcome.message);
@@ -308,6 +321,7 @@ impl DocumentReconciler {
         if !outcome.release && status != document.status {
             objects.write_status(document, &version, &status).await?;
         }
+
         written
     }
 }

@@ -60,6 +60,7 @@ impl ElectionWatcher {
                 None => {}
             }
         });
+
         ElectionWatcher { revisions, task }
     }
 
@@ -82,6 +83,7 @@ async fn poll_until_change(members: &dyn Members, port: &AdminPort, revision: u6
         if latest.is_some_and(|latest| latest != revision) {
             return Change::NewRevision;
         }
+
         sleep_until(earliest).await;
         if latest.is_none() {
             return Change::NoResponse;

@@ -83,6 +83,7 @@ impl EventRecorder {
         };
         event.metadata.name = Some(format!("{name}.{:x}", now.as_nanosecond()));
         event.metadata.namespace = Some(namespace.to_owned());
+
         let events: Api<Event> = Api::namespaced(self.client.clone(), namespace);
         match tokio::time::timeout(TIMEOUT, events.create(&PostParams::default(), &event)).await {
             Ok(Ok(_)) => {}

@@ -115,17 +115,20 @@ fn decide(
     now: Instant,
 ) -> Decision {
     let Some(lease) = lease else { return Decision::Create };
+
     let first_seen = match &state.seen {
         Some((version, at)) if *version == lease.resource_version => *at,
         _ => now,
     };
     state.seen = Some((lease.resource_version.clone(), first_seen));
+
     if lease.holder == identity {
         return Decision::Replace;
     }
     if state.renewed.is_some() {
         return Decision::Lost;
     }
+
     let is_expired = now.duration_since(first_seen) >= lease.length.min(MAX_LEASE_DURATION);
     if lease.holder.is_empty() || is_expired { Decision::Replace } else { Decision::Wait }
 }
@@ -136,6 +139,7 @@ fn acquired_lease(old: Option<&ObservedLease>, candidate: &Candidate, now: Times
     let acquired = old.filter(|_| is_renewal).and_then(|old| old.acquired.clone()).unwrap_or(MicroTime(now));
     let before = old.map_or(0, |old| old.transitions);
     let is_transition = old.is_some() && !is_renewal;
+
     lease(
         candidate,
         old,
@@ -203,6 +207,7 @@ pub async fn run(
     let times = candidate.times;
     let mut election = Election { leases, candidate, state: ElectionState::default(), held: None };
     let mut stop = std::pin::pin!(stop);
+
     loop {
         let wait = match election.attempt().await {
             Ok(Decision::Lost) => return Err(election.lost(&leadership, "another operator holds it")),
@@ -218,6 +223,7 @@ pub async fn run(
                 times.retry
             }
         };
+
         let now = Instant::now();
         let until = election.leader_until();
         if until.is_some_and(|until| now >= until) {
@@ -228,6 +234,7 @@ pub async fn run(
             () = sleep_until(until.map_or(now + wait, |until| until.min(now + wait))) => {}
         }
     }
+
     leadership.send_replace(None);
     election.release().await;
     Ok(())
@@ -259,6 +266,7 @@ impl Election {
         };
         let decision = decide(&mut self.state, &self.candidate.identity, old.as_ref(), sent);
         let wanted = acquired_lease(old.as_ref(), &self.candidate, Timestamp::now());
+
         let written = match decision {
             Decision::Create => self.leases.create(&PostParams::default(), &wanted).await?,
             Decision::Replace => {
@@ -266,6 +274,7 @@ impl Election {
             }
             Decision::Wait | Decision::Lost => return Ok(decision),
         };
+
         self.state.renewed = Some(sent);
         self.held = Some(ObservedLease::from(written));
         Ok(decision)

@@ -44,6 +44,7 @@ fn main() -> anyhow::Result<()> {
             let level = format!("kube_client=off,{}", arguments.log_level);
             daemon::logs::init(arguments.log_format.into(), &level)?;
             daemon::open_files::raise_limit();
+
             let provider = rustls::crypto::ring::default_provider();
             provider.install_default().map_err(|_| anyhow::anyhow!("TLS was set up twice"))?;
             let runtime =
@@ -58,6 +59,7 @@ async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
     let health = Health::new();
     let metrics = Metrics::new();
     let counters = Counters::default();
+
     for address in [arguments.metrics_address, arguments.health_address] {
         let listener =
             daemon::addresses::listen(address).await.with_context(|| format!("listen on {address}"))?;
@@ -70,9 +72,11 @@ async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
             }
         });
     }
+
     let config = kube::Config::infer().await.context("find an API server: in a pod, or by a kubeconfig")?;
     let client = operator::api::client(config, counters.clone()).context("set up the API server's client")?;
     let members = Arc::new(operator::members::RemoteMembers::new());
+
     tracing::info!(version = daemon::build::VERSION, "gantry-operator starts");
     run(arguments, OperatorContext { client, members, health, metrics, counters }, shutdown).await?;
     Ok(())

@@ -76,6 +76,7 @@ impl Counters {
             "Requests to the API server; a watch counts when it begins.",
             self.requests.clone(),
         );
+
         let statuses = self.statuses.clone();
         let help = "Number of clusters by condition type and status.";
         metrics.gauges("gantry_operator_condition", help, move |emit| {
@@ -87,6 +88,7 @@ impl Counters {
                 emit(&[("type", &kind), ("status", &status)], f64::from(count));
             }
         });
+
         let statuses = self.statuses.clone();
         let help =
             "Number of clusters that serve no clients because they are standbys or are being restored.";
@@ -97,6 +99,7 @@ impl Counters {
                 emit(&[("role", role)], count as f64);
             }
         });
+
         let statuses = self.statuses.clone();
         let help = "Unconsumed messages in draining broker groups.";
         metrics.gauges("gantry_operator_drain_remaining_messages", help, move |emit| {
@@ -142,6 +145,7 @@ impl Counters {
         let has = |kind, reason| {
             status.conditions.iter().any(|condition| condition.kind == kind && condition.reason == reason)
         };
+
         // A restore that fails has another reason in `Ready`.
         let mut roles = [("Available", "Standby"), ("Ready", "Restoring")].into_iter();
         let statuses = StatusGauges {
@@ -195,6 +199,7 @@ fn verb_and_kind<'a>(method: &str, path: &'a str, query: &str) -> (&'static str,
     if parts.first() == Some(&"namespaces") && parts.len() > 2 {
         parts.drain(..2);
     }
+
     let kind = parts.first().copied().unwrap_or("discovery");
     let verb = match (method, parts.len()) {
         ("GET", _) if query.contains("watch=true") => "watch",

@@ -93,6 +93,7 @@ impl Observer {
                 );
             }
         }
+
         Ok(Some(addresses))
     }
 
@@ -104,12 +105,14 @@ impl Observer {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
         let mut view = self.view(entry.value.to_value())?;
         view.addresses.pods = self.caches.pods.list(key);
+
         for kind in Kind::ALL {
             for (name, child) in self.caches.children_of(kind).list(key) {
                 view.add_child(kind, name, child.value.to_value());
             }
         }
         view.claims = self.caches.claims.list(key).into_values().map(|claim| claim.value.clone()).collect();
+
         view.check_format_version().map(Some)
     }
 
@@ -122,6 +125,7 @@ impl Observer {
         let found = Failure::request("read the cluster", clusters.get_opt(&key.name)).await?;
         let Some(cluster) = found else { return Ok(None) };
         let mut view = self.view(to_json(cluster)?)?;
+
         for kind in api::kinds(self.settings.monitoring_kinds, self.settings.certificate_kind) {
             let resource = api::resource(kind);
             for object in self.list(key, &resource).await? {
@@ -129,6 +133,7 @@ impl Observer {
                 view.add_child(kind, name, to_json(api::typed(object, &resource))?);
             }
         }
+
         for object in self.list(key, &api::pods()).await? {
             let name = object.metadata.name.clone().unwrap_or_default();
             view.addresses.pods.insert(name, Arc::new(Entry::read(object).map_err(Failure::Unreadable)?));
@@ -137,6 +142,7 @@ impl Observer {
             let claim = <ObservedPvc as Cacheable>::read(object).map_err(Failure::Unreadable)?;
             view.claims.push(claim);
         }
+
         view.check_format_version().map(Some)
     }
 
@@ -169,6 +175,7 @@ impl Observer {
         let accepted = view.accepted().unwrap_or_default();
         view.sources =
             [&view.json["spec"], &accepted].into_iter().flat_map(|spec| sources(&names, spec)).collect();
+
         // Validate the name, because it becomes part of a URL path.
         let is_valid_name = |name: &str| {
             name.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -181,6 +188,7 @@ impl Observer {
                 view.secrets.insert(name.clone(), Secret::from_json(&json));
             }
         }
+
         Ok(())
     }
 
@@ -253,6 +261,7 @@ impl ClusterView {
             self.accepted_config_map = Some(observed);
             return;
         }
+
         if kind == Kind::Secret {
             self.addresses.load_credentials(&reference.name, &observed);
             self.secrets.insert(reference.name.clone(), Secret::from_json(&observed.json));
@@ -315,6 +324,7 @@ impl Addresses {
             let pod = names.broker(group, self.cluster.master(group).ordinal()?);
             Some((&self.pods.get(&pod)?.value.observed, self.address(&pod, REMOTING)))
         };
+
         let name_servers = self.pods_of(Part::NameServers).filter_map(|pod| self.address(pod, NAME_SERVER));
         let cluster = format!("{}/{}", self.cluster.namespace, self.cluster.name);
         Groups {

@@ -62,9 +62,11 @@ impl Owner {
             return false;
         }
         state.last_check = Some(Instant::now());
+
         // A value that does not name a lease was set by an administrator to keep all operators from managing the
         // cluster.
         let Some((namespace, lease)) = owner.split_once('/') else { return false };
+
         let leases: Api<Lease> = Api::namespaced(self.client.clone(), namespace);
         let what = format!("read the lease of operator {owner}");
         match Failure::request(&what, leases.get_opt(lease)).await {

@@ -56,6 +56,7 @@ pub fn patch(object: &Object, live: &DynamicObject) -> Value {
         ours: entries().filter(is_ours).map(|entry| &entry["fieldsV1"]).collect(),
         others: entries().filter(|entry| !is_ours(entry)).map(|entry| &entry["fieldsV1"]).collect(),
     };
+
     let mut patch = builder.build(&object.json, &json!(live), &mut Vec::new());
     // Admission may have changed these when the object was created, and an adopted object has its predecessor's.
     if let Some(spec) = patch.get_mut("spec").and_then(Value::as_object_mut) {
@@ -63,6 +64,7 @@ pub fn patch(object: &Object, live: &DynamicObject) -> Value {
     }
     patch["metadata"]["uid"] = json!(live.metadata.uid);
     patch["metadata"]["resourceVersion"] = json!(live.metadata.resource_version);
+
     // Remove other managers' claims on exclusive paths, or the object would be reported as modified forever.
     let mut taken: Vec<Vec<&str>> =
         exclusive_paths(object.reference.kind).iter().map(|path| path.to_vec()).collect();
@@ -74,10 +76,12 @@ pub fn patch(object: &Object, live: &DynamicObject) -> Value {
             taken.extend(keys.map(|(key, _)| [map, &[key.as_str()]].concat()));
         }
     }
+
     let remaining: Vec<Value> = entries().filter_map(|entry| without_paths(entry, &taken)).collect();
     if Some(&remaining) != managers.as_array() && !remaining.is_empty() {
         patch["metadata"]["managedFields"] = json!(remaining);
     }
+
     patch
 }
 
@@ -91,12 +95,14 @@ impl PatchBuilder<'_> {
     /// Builds the patch for the value at `path`. Lists are replaced, and maps are patched key by key.
     fn build(&self, wanted: &Value, live: &Value, path: &mut Vec<String>) -> Value {
         let (Value::Object(wanted), Value::Object(live)) = (wanted, live) else { return wanted.clone() };
+
         let mut patch = Map::new();
         for (key, value) in wanted {
             path.push(key.clone());
             patch.insert(key.clone(), self.build(value, live.get(key).unwrap_or(&Value::Null), path));
             path.pop();
         }
+
         for key in live.keys().filter(|key| !wanted.contains_key(*key)) {
             path.push(key.clone());
             if self.should_remove(path) {
@@ -104,6 +110,7 @@ impl PatchBuilder<'_> {
             }
             path.pop();
         }
+
         Value::Object(patch)
     }
 
@@ -115,6 +122,7 @@ impl PatchBuilder<'_> {
         if exclusive_paths(self.kind).iter().any(is_prefix) {
             return true;
         }
+
         let names: Vec<&str> = path.iter().map(String::as_str).collect();
         let is_managed_by =
             |fields: &[&Value]| fields.iter().any(|fields| managed_at(fields, &names).is_some());
@@ -128,6 +136,7 @@ impl PatchBuilder<'_> {
         // String maps have no defaults, so an entry without a manager is left over from an earlier manifest.
         let is_shared =
             SHARED_MAPS.iter().any(|shared| names.len() > shared.len() && names.starts_with(shared));
+
         !is_preserved
             && !is_managed_by(&self.others)
             && (is_managed_by(&self.ours) || (is_shared && !self.ours.is_empty()))
@@ -164,6 +173,7 @@ fn remove_path(fields: &mut Value, field_path: &[&str]) {
     let (Some(fields), Some((first, rest))) = (fields.as_object_mut(), field_path.split_first()) else {
         return;
     };
+
     let key = format!("f:{first}");
     let Some(nested) = fields.get_mut(&key) else { return };
     if !rest.is_empty() {

@@ -122,6 +122,7 @@ impl State {
     /// `jitter` is between 0 and 1.
     fn finish(&mut self, key: &ClusterKey, result: ReconcileResult, now: Instant, jitter: f64) {
         self.running.remove(key);
+
         let failures = self.backoffs.get(key).map_or(0, |pause| pause.failures);
         let (pause, failures, requeue_after) = match result {
             ReconcileResult::Done => {
@@ -140,6 +141,7 @@ impl State {
                 (pause, failures.saturating_add(1), pause)
             }
         };
+
         let until = now + pause;
         self.backoffs.insert(key.clone(), Backoff { until, failures });
         if let Some(due) = self.due.get_mut(key) {

@@ -68,6 +68,7 @@ impl Reconciler {
         let mut state = self.states.lock().remove(key).unwrap_or_default();
         let ended = self.reconcile(key, &mut state).await;
         state.reconcile_ended(ended.as_ref().err());
+
         let (result, ended) = match ended {
             Ok(ReconcileResult::Done) => {
                 self.counters.forget(key);
@@ -85,6 +86,7 @@ impl Reconciler {
                 ("error", ReconcileResult::Failed)
             }
         };
+
         if ended != ReconcileResult::Done {
             self.states.lock().insert(key.clone(), state);
         }
@@ -103,6 +105,7 @@ impl Reconciler {
             state.election_watcher = None;
             return Ok(ReconcileResult::RequeueAfter(after));
         }
+
         let queries = addresses.queries();
         drop(addresses);
         let responses = queries.run(&*self.observer.members).await;
@@ -118,29 +121,35 @@ impl Reconciler {
             })
         });
         drop(queries);
+
         // The semaphore is never closed.
         let _permit = self.permits.acquire().await;
         let Some(mut view) = self.observer.cached(key)? else { return Ok(ReconcileResult::Done) };
         self.add_uncached_objects(&mut view, state).await?;
         state.admitted.retain(|reference, _| view.has(reference));
+
         let now = Timestamp::now();
         let Decision { plan, accepted } = self.plan(key, &mut view, state, responses, now);
         for step in &plan.steps {
             self.counters.planned(&step.action);
         }
+
         let mut outcome = self.execute_steps(key, &view, state, &plan, now).await;
         if accepted && outcome.failure.is_none() {
             outcome.failure = self.store_accepted(&view, state, now).await.err();
         }
+
         self.publish_events(&view, &outcome.done, &state.unreported(&plan.waiting)).await;
         let delay = if outcome.cluster_was_written {
             Duration::ZERO
         } else {
             self.update_status(key, &view, state, &plan.status).await?
         };
+
         if let Some(failure) = outcome.failure.or(outcome.member_failure) {
             return Err(failure);
         }
+
         let steps = Vec::from_iter(outcome.done.iter().map(|step| step.reason.as_str())).join("; ");
         let done: Vec<Action> = outcome.done.into_iter().map(|step| step.action).collect();
         let delay = match done.is_empty() {
@@ -149,6 +158,7 @@ impl Reconciler {
             false if done.iter().all(Action::is_member_call) => delay.min(MEMBER_UPDATE_INTERVAL),
             false => Duration::ZERO,
         };
+
         if let Some(times) = state.repeated(done) {
             return Err(Failure::NoEffect { times, steps });
         }
@@ -171,6 +181,7 @@ impl Reconciler {
             Ownership::Unowned => None,
             Ownership::Other(other) => Some(other),
         };
+
         if let Some(other) = &other {
             if let Some(notice) = state.other_owner.notice_once(other, &self.owner.identity) {
                 tracing::info!(cluster = %key, "{notice}");
@@ -185,6 +196,7 @@ impl Reconciler {
             }
             tracing::info!(cluster = %key, "operator {other} is gone; {} takes over", self.owner.identity);
         }
+
         self.executor.claim_cluster(cluster, &self.owner.identity).await?;
         Ok(Some(Duration::ZERO))
     }
@@ -202,6 +214,7 @@ impl Reconciler {
                 view.add_child(reference.kind, reference.name.clone(), json.clone());
             }
         }
+
         state.uncached_objects.retain(|_, known| known.is_some());
         self.observer.add_referenced_secrets(view).await
     }
@@ -218,6 +231,7 @@ impl Reconciler {
         let mut observed = self.observer.observed_state(view, responses, self.slots.blockers(key), state);
         let last_spec = view.accepted();
         let decision = decide(&view.json, last_spec.as_ref(), &observed, now);
+
         self.slots.record_progress(key, &decision.plan);
         if !rollout_limit::is_needed(&decision.plan) {
             if rollout_limit::can_release(&decision.plan) {
@@ -229,6 +243,7 @@ impl Reconciler {
             observed.operator.blocking_clusters = others;
             return decide(&view.json, last_spec.as_ref(), &observed, now);
         }
+
         decision
     }
 
@@ -243,6 +258,7 @@ impl Reconciler {
         if view.addresses.cluster.deleting || spec["paused"] == true {
             return Ok(());
         }
+
         let wanted = last_accepted::object(&view.addresses.cluster, spec);
         let action = match &view.accepted_config_map {
             None => Action::Create(wanted),
@@ -258,6 +274,7 @@ impl Reconciler {
                 Action::Apply { object: wanted, uid: observed.uid.clone(), resource_version }
             }
         };
+
         if let StepOutcome::Written(stored) = self.executor.execute(view, &action).await? {
             state.child_was_written(&action, &stored, now);
         }
@@ -275,6 +292,7 @@ impl Reconciler {
         let mut outcome = Outcome::default();
         // The view and plan from a direct API server read. Reused only for non-disruptive steps.
         let mut live = None;
+
         for step in &plan.steps {
             if step.disruption != Disruption::None && outcome.failure.is_some() {
                 break;
@@ -282,6 +300,7 @@ impl Reconciler {
             if step.disruption != Disruption::None {
                 live = None;
             }
+
             match self.execute_step(key, view, &mut live, state, step, now).await {
                 Ok(done @ (StepOutcome::Done | StepOutcome::Written(_))) => {
                     if let StepOutcome::Written(stored) = &done {
@@ -314,6 +333,7 @@ impl Reconciler {
                 }
             }
         }
+
         outcome
     }
 
@@ -329,6 +349,7 @@ impl Reconciler {
         if !step.needs_fresh_read() {
             return self.executor.execute(view, &step.action).await;
         }
+
         if live.is_none() {
             *live = self.replan_live(key, state, now).await?;
         }
@@ -351,6 +372,7 @@ impl Reconciler {
         if self.owner.ownership(&view.addresses.cluster.annotations) != Ownership::Ours {
             return Ok(None);
         }
+
         self.add_uncached_objects(&mut view, state).await?;
         let responses = view.addresses.queries().run(&*self.observer.members).await;
         let observed = self.observer.observed_state(&mut view, responses, self.slots.blockers(key), state);
@@ -371,12 +393,14 @@ impl Reconciler {
                 self.events.publish_for_pod(&view.addresses.cluster, pod, &uid, &message).await;
             }
         }
+
         for (reason, (step, notes)) in notes {
             let note = notes.join("; ");
             let action = metrics::name(&step.action);
             let message = EventMessage { warning: reason == FAILOVER_EVENT, reason, note: &note, action };
             self.events.publish(&view.addresses.cluster, &message).await;
         }
+
         for waiting in waiting {
             let warning = waiting.blocked;
             let note = &waiting.message;
@@ -394,12 +418,14 @@ impl Reconciler {
         status: &manifest::cluster::ClusterStatus,
     ) -> Result<Duration, Failure> {
         self.counters.record_status(key, status);
+
         let is = |kind: &str, value: &str| {
             status.conditions.iter().any(|condition| condition.kind == kind && condition.status == value)
         };
         // A drain makes progress without any watch event.
         let settled = is("Ready", "True") && !is("ScaleIn", "False");
         let interval = if settled { READY_INTERVAL } else { PROGRESSING_INTERVAL };
+
         match state.status_write_delay(&view.addresses.cluster.status, status, Instant::now()) {
             None => Ok(interval),
             Some(delay) if !delay.is_zero() => Ok(interval.min(delay)),

@@ -53,6 +53,7 @@ impl RolloutSlots {
         if !others.is_empty() {
             return Err(others);
         }
+
         if !taken.contains_key(key) {
             if taken.len() >= self.limit {
                 taken.retain(|_, slot| !slot.is_stalled());

@@ -69,6 +69,7 @@ impl ClusterState {
         let epochs = |status: &ClusterStatus| -> Vec<i64> {
             status.brokers.group_statuses.iter().filter_map(|group| group.epoch).collect()
         };
+
         // Other components rely on the master named in the status, so a new epoch is written without the grace period.
         if becomes_unknown(before, status) && epochs(before) == epochs(status) {
             let since = *self.unresponsive_since.get_or_insert(now);
@@ -79,9 +80,11 @@ impl ClusterState {
         } else {
             self.unresponsive_since = None;
         }
+
         if before == status {
             return None;
         }
+
         let conditions = |status: &ClusterStatus| -> Vec<(String, String, String)> {
             let key = |condition: &Condition| {
                 (condition.kind.clone(), condition.status.clone(), condition.reason.clone())
@@ -105,6 +108,7 @@ impl ClusterState {
         else {
             return;
         };
+
         match planner::difference_hash(object, stored) {
             Some(hash) => self.admitted.insert(object.reference.clone(), Admitted { hash, at: now }),
             None => self.admitted.remove(&object.reference),
@@ -159,6 +163,7 @@ fn digest(done: &[Action]) -> u64 {
             Ok(())
         }
     }
+
     let mut digest = Digest(DefaultHasher::new());
     // Writing to a hasher cannot fail.
     let _ = fmt::Write::write_fmt(&mut digest, format_args!("{done:?}"));

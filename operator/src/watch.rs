@@ -91,6 +91,7 @@ pub fn start_documents(
 ) -> Arc<InitialSync> {
     let synced = Arc::new(InitialSync::default());
     let watches = Watches { client, caches: &Arc::default(), queue, synced: &synced, shutdown };
+
     for namespace in scope.namespace_filters() {
         for kind in manifest::documents::Kind::ALL {
             watches.start(
@@ -101,6 +102,7 @@ pub fn start_documents(
             );
         }
     }
+
     synced
 }
 
@@ -114,6 +116,7 @@ pub fn start(
 ) -> Arc<InitialSync> {
     let synced = Arc::new(InitialSync::default());
     let watches = Watches { client, caches, queue, synced: &synced, shutdown };
+
     for namespace in scope.namespace_filters() {
         watches.start(api::clusters(), namespace, KeySource::Itself, &caches.clusters);
         watches.start(api::pods(), namespace, KeySource::Label, &caches.pods);
@@ -122,12 +125,14 @@ pub fn start(
             watches.start(api::resource(kind), namespace, KeySource::Label, caches.children_of(kind));
         }
     }
+
     if scope.nodes {
         watches.start(api::nodes(), None, KeySource::Global, &caches.nodes);
     }
     if scope.storage {
         watches.start(api::storage_classes(), None, KeySource::Global, &caches.storage_classes);
     }
+
     synced
 }
 
@@ -177,6 +182,7 @@ impl Watches<'_> {
         cache: &Arc<Cache<T>>,
     ) {
         self.synced.add_watch();
+
         let api = api::objects(self.client, &resource, namespace);
         let watch = Watch {
             resource,
@@ -188,6 +194,7 @@ impl Watches<'_> {
             synced: Some(self.synced.clone()),
             listed: None,
         };
+
         let shutdown = self.shutdown.clone();
         tokio::spawn(async move {
             tokio::select! {
@@ -219,6 +226,7 @@ impl<T: Cacheable> Watch<T> {
         if self.key_source == KeySource::Label {
             config = config.labels(CLUSTER);
         }
+
         let mut events = std::pin::pin!(watcher::watcher(api, config));
         let mut denials = Denials::default();
         while let Some(event) = events.next().await {
@@ -279,6 +287,7 @@ impl<T: Cacheable> Watch<T> {
     fn put(&self, object: DynamicObject) {
         let Some(key) = self.key_source.key(&object) else { return };
         let name = object.metadata.name.clone().unwrap_or_default();
+
         match Entry::read(api::typed(object, &self.resource)) {
             Ok(entry) => {
                 let known =

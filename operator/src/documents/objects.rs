@@ -79,10 +79,12 @@ impl Objects<'_> {
         let mut wanted =
             json!({ "metadata": { "ownerReferences": [owner] }, "data": { CLAIMS: claims, OWNERS: owners } });
         add_common_metadata(&mut wanted, common);
+
         let handle = self.record_handle(&cluster.namespace, &cluster.name);
         if existing.is_null() {
             return self.create(&handle, wanted).await;
         }
+
         // A restore from a backup removes the owner reference.
         let metadata = &existing["metadata"];
         let is_owned = metadata["ownerReferences"]
@@ -91,6 +93,7 @@ impl Objects<'_> {
         if is_owned && [CLAIMS, OWNERS].iter().all(|key| existing["data"][key] == wanted["data"][key]) {
             return Ok(());
         }
+
         wanted["metadata"]["resourceVersion"] = metadata["resourceVersion"].clone();
         self.merge(&handle, wanted).await.map(drop)
     }
@@ -112,11 +115,13 @@ impl Objects<'_> {
                 .await
                 .map(drop);
         };
+
         let mut data = json!({});
         existing.into_iter().flatten().for_each(|(key, _)| data[key] = Value::Null);
         wanted.into_iter().for_each(|(key, text)| data[key] = json!(ByteString(text.into_bytes())));
         let mut secret = json!({ "data": data });
         add_common_metadata(&mut secret, common);
+
         match existing {
             None => self.create(&handle, secret).await,
             Some(_) => self.merge(&handle, secret).await.map(drop),
@@ -130,11 +135,13 @@ impl Objects<'_> {
         if current.has_finalizer() == present {
             return Ok(version.clone());
         }
+
         let mut finalizers = current.finalizers.clone();
         finalizers.retain(|finalizer| finalizer != FINALIZER);
         finalizers.extend(present.then(|| FINALIZER.to_owned()));
         let patch = json!({ "metadata": { "resourceVersion": version, "finalizers": finalizers } });
         let written = self.merge(&self.document_handle(&current.document), patch).await?;
+
         let version = written.metadata.resource_version.clone().unwrap_or_default();
         if !current.document.deleting {
             self.cache_written(&current.document, written);

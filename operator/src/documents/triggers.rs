@@ -35,6 +35,7 @@ impl DocumentReconciler {
                 }
                 known.insert(key, snapshot);
             }
+
             before.keys().filter(|key| !known.contains_key(*key)).for_each(|key| self.queue.enqueue(key));
             sleep(POLL_INTERVAL).await;
         }
@@ -51,6 +52,7 @@ impl DocumentReconciler {
         while self.caches.of_kind(Kind::User).keys().is_empty() {
             sleep(POLL_INTERVAL).await;
         }
+
         let client = &self.clusters.observer.client;
         let apis: Vec<Api<PartialObjectMeta<Secret>>> = if self.namespaces.is_empty() {
             vec![Api::all(client.clone())]
@@ -60,6 +62,7 @@ impl DocumentReconciler {
         let config = watcher::Config::default().timeout(LONG_WATCH_TIMEOUT.as_secs() as u32);
         let watch = |api| watcher::watcher(api, config.clone()).default_backoff().boxed();
         let mut events = futures::stream::select_all(apis.into_iter().map(watch));
+
         while let Some(event) = events.next().await {
             match event {
                 Ok(Event::Apply(secret) | Event::InitApply(secret) | Event::Delete(secret)) => {
@@ -69,6 +72,7 @@ impl DocumentReconciler {
                 Err(error) => tracing::debug!("watch secrets: {error}"),
             }
         }
+
         std::future::pending().await
     }
 
