@@ -119,32 +119,14 @@ impl Executor {
                 self.evict(view, pod, uid, resource_version).await
             }
             Action::DeletePod { pod, uid, resource_version } => {
-                let pods = self.objects(view, &api::pods());
-                let params =
-                    DeleteParams::default().preconditions(preconditions(uid, Some(resource_version)));
-                let operation = format!("delete pod {pod}");
-                Failure::request(&operation, pods.delete(pod, &params)).await?;
-                Ok(StepOutcome::Done)
+                self.delete_pod(view, pod, uid, resource_version).await
             }
             Action::PatchPod { pod, uid, patch } => self.merge(view, &api::pods(), pod, uid, patch).await,
             Action::PatchClaim { claim, uid, patch } => {
                 self.merge(view, &api::claims(), claim, uid, patch).await
             }
             Action::DeleteClaim { claim, uid, resource_version } => {
-                let claims = self.objects(view, &api::claims());
-                let params =
-                    DeleteParams::default().preconditions(preconditions(uid, resource_version.as_deref()));
-                let operation = format!("delete volume claim {claim}");
-                let response = Failure::request(&operation, claims.delete(claim, &params)).await?;
-                let cluster = &view.addresses.cluster;
-                // A PVC that is in use stays until its pods are deleted.
-                match response.left() {
-                    Some(object) if object.metadata.deletion_timestamp.is_some() => {
-                        cache_object(&self.caches.claims, cluster, claim, object);
-                    }
-                    _ => drop(self.caches.claims.remove(&cluster.namespace, claim, uid, None)),
-                }
-                Ok(StepOutcome::Done)
+                self.delete_claim(view, claim, uid, resource_version.as_deref()).await
             }
         }
     }
@@ -163,10 +145,10 @@ impl Executor {
         let cluster = &view.addresses.cluster;
         let mut finalizers = cluster.finalizers.clone();
         if present {
-            finalizers.insert(FINALIZER.to_owned())
+            finalizers.insert(FINALIZER.to_owned());
         } else {
-            finalizers.remove(FINALIZER)
-        };
+            finalizers.remove(FINALIZER);
+        }
 
         let patched =
             self.patch_cluster(cluster, json!({ "finalizers": finalizers }), "set finalizers of").await?;
@@ -341,6 +323,43 @@ impl Executor {
             }
         }
 
+        Ok(StepOutcome::Done)
+    }
+
+    async fn delete_pod(
+        &self,
+        view: &ClusterView,
+        pod: &str,
+        uid: &str,
+        resource_version: &str,
+    ) -> Result<StepOutcome, Failure> {
+        let pods = self.objects(view, &api::pods());
+        let params = DeleteParams::default().preconditions(preconditions(uid, Some(resource_version)));
+        let operation = format!("delete pod {pod}");
+        Failure::request(&operation, pods.delete(pod, &params)).await?;
+        Ok(StepOutcome::Done)
+    }
+
+    async fn delete_claim(
+        &self,
+        view: &ClusterView,
+        claim: &str,
+        uid: &str,
+        resource_version: Option<&str>,
+    ) -> Result<StepOutcome, Failure> {
+        let claims = self.objects(view, &api::claims());
+        let params = DeleteParams::default().preconditions(preconditions(uid, resource_version));
+        let operation = format!("delete volume claim {claim}");
+        let response = Failure::request(&operation, claims.delete(claim, &params)).await?;
+
+        let cluster = &view.addresses.cluster;
+        // A PVC that is in use stays until its pods are deleted.
+        match response.left() {
+            Some(object) if object.metadata.deletion_timestamp.is_some() => {
+                cache_object(&self.caches.claims, cluster, claim, object);
+            }
+            _ => drop(self.caches.claims.remove(&cluster.namespace, claim, uid, None)),
+        }
         Ok(StepOutcome::Done)
     }
 

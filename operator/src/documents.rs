@@ -171,11 +171,8 @@ impl DocumentReconciler {
     /// Returns the cached state of a cluster, or `None` if it does not exist.
     fn snapshot(&self, key: &ClusterKey) -> Result<Option<(Addresses, ClusterSnapshot)>, Failure> {
         let observer = &self.clusters.observer;
-        let (Some(addresses), Some(entry)) =
-            (observer.addresses(key)?, observer.caches.clusters.get(key, &key.name))
-        else {
-            return Ok(None);
-        };
+        let Some(addresses) = observer.addresses(key)? else { return Ok(None) };
+        let Some(entry) = observer.caches.clusters.get(key, &key.name) else { return Ok(None) };
 
         let spec = entry.value.to_value()["spec"].take();
         let config =

@@ -94,7 +94,8 @@ struct PatchBuilder<'a> {
 impl PatchBuilder<'_> {
     /// Builds the patch for the value at `path`. Lists are replaced, and maps are patched key by key.
     fn build(&self, wanted: &Value, live: &Value, path: &mut Vec<String>) -> Value {
-        let (Value::Object(wanted), Value::Object(live)) = (wanted, live) else { return wanted.clone() };
+        let Value::Object(live) = live else { return wanted.clone() };
+        let Value::Object(wanted) = wanted else { return wanted.clone() };
 
         let mut patch = Map::new();
         for (key, value) in wanted {
@@ -170,9 +171,8 @@ fn without_paths(entry: &Value, paths: &[Vec<&str>]) -> Option<Value> {
 /// Removes a path from a `fieldsV1` tree, along with parents that become empty. An empty map would claim the parent
 /// field itself.
 fn remove_path(fields: &mut Value, field_path: &[&str]) {
-    let (Some(fields), Some((first, rest))) = (fields.as_object_mut(), field_path.split_first()) else {
-        return;
-    };
+    let Some(fields) = fields.as_object_mut() else { return };
+    let Some((first, rest)) = field_path.split_first() else { return };
 
     let key = format!("f:{first}");
     let Some(nested) = fields.get_mut(&key) else { return };

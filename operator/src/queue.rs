@@ -94,7 +94,8 @@ impl Queue {
 
     /// Returns the number of clusters that are due and not being reconciled.
     pub fn depth(&self) -> usize {
-        let (state, now) = (self.state.lock(), Instant::now());
+        let state = self.state.lock();
+        let now = Instant::now();
         state.due.iter().filter(|(key, at)| **at <= now && !state.running.contains(*key)).count()
     }
 }

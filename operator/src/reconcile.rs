@@ -146,23 +146,7 @@ impl Reconciler {
             self.update_status(key, &view, state, &plan.status).await?
         };
 
-        if let Some(failure) = outcome.failure.or(outcome.member_failure) {
-            return Err(failure);
-        }
-
-        let steps = Vec::from_iter(outcome.done.iter().map(|step| step.reason.as_str())).join("; ");
-        let done: Vec<Action> = outcome.done.into_iter().map(|step| step.action).collect();
-        let delay = match done.is_empty() {
-            true if outcome.retry_later => delay.min(PROGRESSING_INTERVAL),
-            true => delay,
-            false if done.iter().all(Action::is_member_call) => delay.min(MEMBER_UPDATE_INTERVAL),
-            false => Duration::ZERO,
-        };
-
-        if let Some(times) = state.repeated(done) {
-            return Err(Failure::NoEffect { times, steps });
-        }
-        Ok(ReconcileResult::RequeueAfter(delay))
+        next_reconcile(outcome, state, delay)
     }
 
     /// Returns `None` if this operator manages the cluster, and otherwise the delay until the next check. Claims a
@@ -436,6 +420,35 @@ impl Reconciler {
             }
         }
     }
+}
+
+/// Returns when to reconcile again, at the latest after `delay`. Fails if a step failed, or if the same steps keep
+/// repeating without effect.
+fn next_reconcile(
+    outcome: Outcome,
+    state: &mut ClusterState,
+    delay: Duration,
+) -> Result<ReconcileResult, Failure> {
+    if let Some(failure) = outcome.failure.or(outcome.member_failure) {
+        return Err(failure);
+    }
+
+    let steps = Vec::from_iter(outcome.done.iter().map(|step| step.reason.as_str())).join("; ");
+    let done: Vec<Action> = outcome.done.into_iter().map(|step| step.action).collect();
+    let delay = if done.is_empty() && outcome.retry_later {
+        delay.min(PROGRESSING_INTERVAL)
+    } else if done.is_empty() {
+        delay
+    } else if done.iter().all(Action::is_member_call) {
+        delay.min(MEMBER_UPDATE_INTERVAL)
+    } else {
+        Duration::ZERO
+    };
+
+    if let Some(times) = state.repeated(done) {
+        return Err(Failure::NoEffect { times, steps });
+    }
+    Ok(ReconcileResult::RequeueAfter(delay))
 }
 
 #[cfg(test)]

@@ -167,7 +167,9 @@ impl Objects<'_> {
 
     /// Caches a written document, because the next reconcile may start before the watch event arrives.
     fn cache_written(&self, document: &Document, written: DynamicObject) {
-        if let (Some(key), Ok(entry)) = (cache_key(&written), Entry::read(written)) {
+        if let Some(key) = cache_key(&written)
+            && let Ok(entry) = Entry::read(written)
+        {
             self.caches.of_kind(document.entity().kind).put(&key, &document.name, entry);
         }
     }

@@ -77,7 +77,9 @@ impl DocumentReconciler {
     }
 
     fn on_secret(&self, secret: &ObjectMeta) {
-        let (Some(namespace), Some(name)) = (&secret.namespace, &secret.name) else { return };
+        let Some(namespace) = &secret.namespace else { return };
+        let Some(name) = &secret.name else { return };
+
         let users = self.caches.of_kind(Kind::User);
         for key in users.keys().iter().filter(|key| key.namespace == *namespace) {
             if users.list(key).values().any(|user| user.value.document.secrets().contains(name)) {
