@@ -17,10 +17,12 @@ impl Administrators {
     pub fn set(&self, access: &Access, connection: u64, sealed: Option<&str>) {
         let keys = access.keys();
         let list = sealed.and_then(|text| StoredUsers::open(&Sealed(text.to_owned()), &keys));
+
         let mut all = self.0.lock();
         if all.get(&connection) == list.as_ref() {
             return;
         }
+
         match list {
             Some(list) => all.insert(connection, list),
             None => all.remove(&connection),

@@ -135,6 +135,7 @@ fn listener_ports(text: &str) -> Option<Vec<(String, u16)>> {
         let port = port.parse().ok().filter(|port| *port > 0)?;
         (is_listener_name(name) && name != INTERNAL).then(|| (name.to_owned(), port))
     };
+
     let all = text.split(',').map(one).collect::<Option<Vec<_>>>()?;
     let names: BTreeSet<_> = all.iter().map(|(name, _)| name).collect();
     let ports: BTreeSet<_> = all.iter().map(|(_, port)| port).collect();

@@ -134,10 +134,12 @@ impl KvConfig {
             if tables == *before {
                 return Ok(false);
             }
+
             let text = tables.encode();
             if text.len() > MAX_FILE_SIZE {
                 return Err(ChangeError::TooLarge(text.len()));
             }
+
             persist::replace(&self.path, &text)?;
             *self.tables.write() = Arc::new(tables);
             Ok(true)

@@ -16,11 +16,13 @@ fn main() -> anyhow::Result<()> {
         // Live changes are written back to the configuration file, unless it sets another `configStorePath`.
         given.set_default("configStorePath", file.display().to_string());
     }
+
     let parsed = Config::from_properties(&given.pairs);
     if arguments.print_config {
         return given.print(parsed, Config::FIELDS.read, |config| (config.to_properties(), config.unknown));
     }
     let config = parsed?;
+
     // Two threads, so that one can serve while the other blocks on disk I/O for a KV change.
     let startup = Startup {
         log_format: config.log_format,

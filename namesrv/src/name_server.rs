@@ -132,6 +132,7 @@ impl NameServer {
         if self.connections.lock().remove(&connection).is_none() {
             return;
         }
+
         let rules = self.live().rules;
         let removed = self.routes.write().connection_closed(connection, &rules);
         for RemovedBroker { address, changes, .. } in removed {

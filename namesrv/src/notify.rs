@@ -36,6 +36,7 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector,
                 }
             });
         }
+
         // The next change may be for the same group, and members must receive them in order.
         while sending.join_next().await.is_some() {}
     }
@@ -57,6 +58,7 @@ fn encode(change: &MinBrokerIdChange, signer: &Signer) -> Vec<u8> {
     };
     let head =
         CommandHead::request(Serialization::Json, RequestCode::NOTIFY_MIN_BROKER_ID_CHANGE.0, 0).oneway();
+
     let mut out = Vec::new();
     match signer.get() {
         Some(inner) => signature::encode(&mut out, &head, &fields, b"", &inner),

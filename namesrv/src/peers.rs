@@ -28,6 +28,7 @@ pub async fn sync_kv_config(server: &Arc<NameServer>) {
     for addr in settings.name_servers.iter().cloned() {
         tasks.spawn(sync_from(addr, server.clone()));
     }
+
     let all = async { while tasks.join_next().await.is_some() {} };
     if tokio::time::timeout(settings.kv_config_wait, all).await.is_err() {
         info!(
@@ -58,11 +59,13 @@ async fn fetch(server: &NameServer, addr: &str) -> Option<History> {
     let options =
         ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
     let client = Client::connect(addr, options).await.ok()?;
+
     let request = KvNamespace { namespace: ORDER_TOPIC_CONFIG.into(), whole: Some(true) };
     let response = client.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &request, b"", TIMEOUT).await.ok()?;
     if response.code != ResponseCode::SUCCESS {
         return Some(History::default());
     }
+
     let whole = KvNamespaceReply::decode(&response.fields()).is_ok_and(|reply| reply.whole == Some(true));
     let read = if whole {
         History::decode(&response.body)

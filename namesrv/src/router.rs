@@ -70,8 +70,10 @@ impl Router {
         if !access.authorizer.is_on() {
             return self.dispatch(peer, request, now);
         }
+
         let from = peer.source(&self.server.settings().proxy_protocol_from);
         access.authorize(&mut AuthCache::default(), from, request)?;
+
         let audit = access.audit(from, request);
         let response = self.dispatch(peer, request, now);
         if let Some(audit) = audit {
@@ -193,6 +195,7 @@ impl Handler for Router {
         let started = Instant::now();
         // Uses the runtime's clock, so that tests can pause it.
         let now = tokio::time::Instant::now().into_std();
+
         match self.authorize_and_dispatch(peer, request, now) {
             Ok(response) => *reply = response,
             Err(error) => {
@@ -200,6 +203,7 @@ impl Handler for Router {
                 reply.set_error(error.code(), error.to_string());
             }
         }
+
         self.metrics.record(Sample {
             request: request.header.code,
             result: reply.code.0,

@@ -39,12 +39,14 @@ pub fn decide(started: Instant, max_wait: Duration, progress: &Progress, now: In
     if left.is_zero() {
         return WarmUp::Over;
     }
+
     let quiet = progress.last_joined_at.map(|last| now.saturating_duration_since(last));
     let wait = match quiet.map(|quiet| QUIET_PERIOD.saturating_sub(quiet)) {
         Some(Duration::ZERO) => return WarmUp::Over,
         Some(unsettled) => left.min(unsettled),
         None => left,
     };
+
     let reason = format!(
         "warming up: brokers registered so far: {}, waiting for more for {} s at most (warmUpMillis)",
         progress.brokers,

@@ -35,6 +35,7 @@ pub fn handle(
     if is_too_early(&live, server.started, now) {
         return Err(ResponseError::NotReady);
     }
+
     let Some(mut route) = find(server, listener, request, &live) else {
         let topic = request.topic.clone().into_owned();
         return Err(if now.saturating_duration_since(server.started) < REGISTRATION_GRACE {
@@ -43,6 +44,7 @@ pub fn handle(
             ResponseError::TopicUnknown(topic)
         });
     };
+
     if live.order_message_enable {
         route.order_topic_conf = server.kv.get(ORDER_TOPIC_CONFIG, &request.topic);
     }
@@ -61,6 +63,7 @@ fn find(
     if let Some(zone) = wanted_zone(request) {
         zone::keep_zone(&mut route, zone);
     }
+
     match listener {
         Some(listener) => routes.route_at(listener, route),
         None => Some(route),

@@ -38,6 +38,7 @@ pub fn handle(
     if request.body_crc32 != 0 && request.body_crc32 != body_crc32(body) {
         return Err(ResponseError::ChecksumMismatch);
     }
+
     let listeners = ListenerAddresses::parse(request.listeners.as_deref().unwrap_or_default())?;
     let body = decode_body(body, request.compressed, sender_version)
         .map_err(|error| ResponseError::BadBody(format!("Failed to decode RegisterBrokerBody: {error}")))?;
@@ -57,6 +58,7 @@ pub fn handle(
         // The internal listener's address is the one that the broker registers with.
         listeners: listeners.without(INTERNAL),
     };
+
     let live = server.live();
     server.track_connection(peer);
     let registered = server.routes.write().register(registration, &live.rules, now)?;
@@ -82,6 +84,7 @@ pub fn handle(
             warn!(%cluster_name, %broker_name, broker_id, %broker_addr, by, "registration ignored: a later epoch has the id");
         }
     }
+
     let order =
         live.return_order_topic_config_to_broker.then(|| server.kv.namespace(ORDER_TOPIC_CONFIG)).flatten();
     Ok((reply, order))

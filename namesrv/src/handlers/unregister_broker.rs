@@ -14,6 +14,7 @@ pub fn handle(server: &NameServer, peer: &Peer, request: &BrokerIdentity<'_>) {
     let address = BrokerAddress::new(cluster_name, broker_addr);
     let rules = server.live().rules;
     let left = server.routes.write().leave(ConnectionId(peer.id), &address, broker_name, &rules);
+
     match left {
         Unregistered::Removed { change, earlier } => {
             info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker unregistered: at its own request");

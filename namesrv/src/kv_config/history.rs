@@ -50,6 +50,7 @@ impl History {
         for namespace in other.config_table.keys() {
             self.config_table.entry(namespace.clone()).or_default();
         }
+
         for (namespace, key) in other.entries() {
             let remote = other.version(namespace, key);
             // Equal timestamps are ordered by value, so that all name servers pick the same version.
@@ -57,6 +58,7 @@ impl History {
                 self.put(namespace, key, at, value);
             }
         }
+
         self.prune_deletions();
     }
 
@@ -95,6 +97,7 @@ impl History {
         if changes <= MAX_DELETED {
             return;
         }
+
         let deleted =
             self.entries().into_iter().filter_map(|(namespace, key)| match self.version(namespace, key) {
                 Some((at, None)) => Some((at, namespace.to_owned(), key.to_owned())),

@@ -23,6 +23,7 @@ impl Routes {
         check("filter servers", filter_servers.len(), MAX_FILTER_SERVERS)?;
         let names = [&address.cluster, &address.addr, broker_name, ha_addr];
         names.into_iter().chain(zone_name).chain(filter_servers).try_for_each(|name| check_name(name))?;
+
         let is_known = self.live.contains_key(address)
             && self.clusters.get(&address.cluster).is_some_and(|names| names.contains(broker_name))
             && self
@@ -32,6 +33,7 @@ impl Routes {
         if is_known {
             return Ok(());
         }
+
         let members = self.brokers.values().map(|group| group.broker_addrs.len()).sum();
         let groups = self.clusters.values().map(BTreeSet::len).sum();
         check("brokers", self.live.len().max(members).max(groups) + 1, MAX_BROKERS)
@@ -52,6 +54,7 @@ impl Routes {
         routes.clone().try_for_each(|(topic, _)| check_name(topic))?;
         let mut names = mappings.iter().flat_map(|(topic, it)| [topic, &it.topic, &it.bname, &it.scope]);
         names.try_for_each(|name| check_name(name))?;
+
         let mut added = routes.len() + mappings.values().map(entries).sum::<usize>();
         // An exact count visits the whole table, so it is made only when the estimate reaches the limit.
         if self.route_estimate + added > MAX_ROUTES {
@@ -66,6 +69,7 @@ impl Routes {
             added = new.count() + growth.sum::<usize>();
             check("routes", self.route_estimate + added, MAX_ROUTES)?;
         }
+
         self.route_estimate += added;
         Ok(())
     }

@@ -23,6 +23,7 @@ impl Routes {
         if route.broker_datas.is_empty() && before > 0 {
             return None;
         }
+
         let names: BTreeSet<_> = route.broker_datas.iter().map(|group| &group.broker_name).collect();
         route.queue_datas.retain(|queues| names.contains(&queues.broker_name));
         // Filter servers only have internal addresses.
@@ -36,6 +37,7 @@ impl Routes {
         let groups = self.brokers.values().filter_map(|group| self.group_at(listener, group.clone()));
         let broker_addr_table: BTreeMap<_, _> =
             groups.map(|group| (group.broker_name.clone(), group)).collect();
+
         let mut cluster_addr_table = self.clusters.clone();
         // Tools look up every name in this table, so it must not list omitted groups.
         cluster_addr_table.retain(|_, names| {

@@ -21,10 +21,12 @@ impl Routes {
         if broker_datas.is_empty() {
             return None;
         }
+
         let filter_server_table = self.filter_servers_of(&broker_datas);
         if rules.support_acting_master && !topic.starts_with(MEMBER_SYNC_PREFIX) {
             broker_datas.iter_mut().for_each(|group| present_acting_master(group, queues));
         }
+
         Some(TopicRouteData {
             broker_datas,
             filter_server_table,

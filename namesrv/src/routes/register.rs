@@ -110,6 +110,7 @@ impl Routes {
             self.remove_superseded(address, broker_name);
             return Ok(Registered::Superseded { by });
         }
+
         if holder.is_none() && registration.topics.topic_config_table.len() == 1 {
             return Err(RegisterError::SingleTopicFirst);
         }
@@ -179,6 +180,7 @@ impl Routes {
             ..BrokerData::default()
         });
         let previous_min = group.broker_addrs.keys().next().copied();
+
         group.enable_acting_master = registration.enable_acting_master.unwrap_or(false);
         group.zone_name.clone_from(&registration.zone_name);
         group.broker_addrs.retain(|_, addr| *addr != address.addr);
@@ -195,6 +197,7 @@ impl Routes {
         if *broker_id != MASTER_ID && !replaces_master {
             return;
         }
+
         let write_protected = replaces_master && group.enable_acting_master;
         let is_changed = is_first || self.is_changed(address, &topics.data_version);
 
@@ -220,6 +223,7 @@ impl Routes {
         let Registration { broker_name, topics, part, .. } = registration;
         let whole = Part { from: Some(String::new()), ..Part::default() };
         let Part { deleted, from, to } = part.as_ref().unwrap_or(&whole);
+
         let covered = from.iter().flat_map(|from| self.topics.range(from.clone()..));
         let unlisted = covered.take_while(|(topic, _)| to.as_ref().is_none_or(|to| *topic < to)).filter(
             |(topic, queues)| {
@@ -227,6 +231,7 @@ impl Routes {
             },
         );
         let unlisted: Vec<String> = unlisted.map(|(topic, _)| topic.clone()).collect();
+
         for topic in unlisted.iter().chain(deleted) {
             let Some(queues) = self.topics.get_mut(topic) else { continue };
             queues.remove(broker_name);
@@ -243,6 +248,7 @@ impl Routes {
             Some(servers) => _ = self.filter_servers.insert(address.clone(), servers.clone()),
             None => {}
         }
+
         let before = self.live.get(address);
         let superseded = before.and_then(|live| {
             if live.connection == registration.connection { live.superseded } else { Some(live.connection) }

@@ -41,6 +41,7 @@ impl Routes {
             self.topics.remove(topic);
             return;
         };
+
         let (Some(names), Some(queues)) = (self.clusters.get(cluster), self.topics.get_mut(topic)) else {
             return;
         };
@@ -95,6 +96,7 @@ impl Routes {
                 UnitTopics::UnitSubscribedOnly => subscribed && !unit,
             }
         };
+
         let first_is_wanted = |queues: &BTreeMap<String, QueueData>| {
             queues.values().next().is_some_and(|queue| wanted(queue.topic_sys_flag))
         };

@@ -59,6 +59,7 @@ impl Routes {
     ) -> Option<MinBrokerIdChange> {
         self.live.remove(address);
         self.filter_servers.remove(address);
+
         let group = self.brokers.get_mut(broker_name)?;
         let min_before = lowest(group);
         group.broker_addrs.retain(|_, addr| *addr != address.addr);
@@ -66,9 +67,11 @@ impl Routes {
             self.remove_group(broker_name);
             return None;
         }
+
         let should_notify =
             rules.notify_min_broker_id_changed && group.enable_acting_master && lowest(group) != min_before;
         let change = should_notify.then(|| min_id_change_on_leave(group, &address.addr)).flatten();
+
         // An acting master is a slave, which must not receive writes.
         if group.enable_acting_master && has_no_master(group) {
             self.wipe_write_perm(broker_name);
@@ -103,6 +106,7 @@ impl Routes {
             }
             RemovedBroker { address, connection, changes }
         };
+
         removed.into_iter().map(remove).collect()
     }
 

@@ -12,6 +12,7 @@ pub fn keep_zone(route: &mut TopicRouteData, zone: &str) {
     };
     let (kept, removed): (Vec<_>, Vec<_>) = route.broker_datas.drain(..).partition(is_in_zone);
     route.broker_datas = kept;
+
     let removed_names: BTreeSet<_> = removed.iter().map(|group| &group.broker_name).collect();
     route.queue_datas.retain(|queue| !removed_names.contains(&queue.broker_name));
     for addr in removed.iter().flat_map(|group| group.broker_addrs.values()) {

@@ -19,6 +19,7 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), ResponseError> {
     if updates.is_empty() {
         return Ok(());
     }
+
     let settings = server.settings();
     if updates.iter().any(|(key, _)| settings.is_black_listed(key)) {
         return Err(ResponseError::BlackListed);
@@ -29,6 +30,7 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), ResponseError> {
             "{key}={value}: cannot be changed while the name server runs; allowed are {live}"
         )));
     }
+
     let mut pairs = settings.to_properties();
     pairs.extend(settings.access.secret_properties());
     pairs.extend(updates.iter().cloned());
@@ -37,6 +39,7 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), ResponseError> {
         let text = config::write(&[changed.access.secret_properties(), changed.to_properties()].concat());
         persist::blocking(|| persist::replace(path, text.as_bytes())).map_err(|error| setting(&error))?;
     }
+
     server.set_settings(changed);
     for (key, value) in updates {
         info!(target: "audit", key, value, "setting changed");
