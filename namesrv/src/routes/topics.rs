@@ -42,9 +42,8 @@ impl Routes {
             return;
         };
 
-        let (Some(names), Some(queues)) = (self.clusters.get(cluster), self.topics.get_mut(topic)) else {
-            return;
-        };
+        let Some(names) = self.clusters.get(cluster) else { return };
+        let Some(queues) = self.topics.get_mut(topic) else { return };
         queues.retain(|broker_name, _| !names.contains(broker_name));
         if queues.is_empty() {
             self.topics.remove(topic);
