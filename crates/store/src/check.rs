@@ -39,47 +39,31 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
     let index = dir.join("index");
     let mut segments = Vec::new();
     let mut problems = Vec::new();
+
     let mut bases = segment::list_bases(disk, &log)?;
     if let [.., active, last] = bases[..]
         && is_spare(disk, &log, active, last)?
     {
         bases.pop();
     }
+
     for (i, base) in bases.iter().enumerate() {
         let last = i + 1 == bases.len();
         let segment = Segment::open(disk, &log, *base, Create::No)?;
         let mut records = 0;
         let end = scan(&segment, *base, |_| records += 1)?;
-        let damaged_before = |limit| {
-            let ScanEnd { end, reason, .. } = end;
-            format!("segment {base:020} is damaged at {end} ({reason}): it had records up to {limit}")
-        };
+
         let problems_before = problems.len();
-        let state = match IndexFile::open(disk, &index, *base) {
-            Ok(None) if last => "none yet".to_owned(),
-            Ok(None) => {
-                problems.push(format!("segment {base:020} has no index file; the next start creates it"));
-                "missing".to_owned()
-            }
-            Ok(Some((file, rows))) => {
-                let indexed: u64 = rows.iter().map(|r| r.row.count as u64).sum();
-                if file.covers > segment.end() || (file.covers == end.end && indexed > records) {
-                    problems.push(format!("index of {base:020} has {indexed} entries for {records} records"));
-                }
-                // This is not a torn write: indexed data was durable, and recovery does not scan it again.
-                if last && !end.is_full && file.covers > end.end {
-                    problems.push(damaged_before(file.covers));
-                }
-                format!("{indexed} entries up to {}", file.covers)
-            }
-            Err(e) => {
-                problems.push(format!("index of {base:020}: {e}; the next start rebuilds it"));
-                "damaged".to_owned()
-            }
-        };
+        let state = check_index(
+            disk,
+            &index,
+            &Scanned { segment: &segment, end: &end, records, last },
+            &mut problems,
+        );
+
         let durable = segment.base + segment.checksums.durable_end()?;
         if last && !end.is_full && end.end < durable && problems.len() == problems_before {
-            problems.push(damaged_before(durable));
+            problems.push(damaged_before(*base, &end, durable));
         }
         if !last && !end.is_full {
             let why = end.reason;
@@ -88,6 +72,7 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
                 end.end
             ));
         }
+
         segments.push(SegmentReport {
             base: *base,
             records,
@@ -96,7 +81,51 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
             index: state,
         });
     }
+
     Ok(Report { segments, problems })
+}
+
+/// What a scan found in a segment.
+struct Scanned<'a> {
+    segment: &'a Segment,
+    end: &'a ScanEnd,
+    records: u64,
+    /// Whether the log ends in this segment.
+    last: bool,
+}
+
+/// Compares a segment's index file with its records, and returns the state of that file.
+fn check_index(disk: &dyn Disk, dir: &Path, scanned: &Scanned<'_>, problems: &mut Vec<String>) -> String {
+    let Scanned { segment, end, records, last } = *scanned;
+    let base = segment.base;
+
+    match IndexFile::open(disk, dir, base) {
+        Ok(None) if last => "none yet".to_owned(),
+        Ok(None) => {
+            problems.push(format!("segment {base:020} has no index file; the next start creates it"));
+            "missing".to_owned()
+        }
+        Ok(Some((file, rows))) => {
+            let indexed: u64 = rows.iter().map(|r| r.row.count as u64).sum();
+            if file.covers > segment.end() || (file.covers == end.end && indexed > records) {
+                problems.push(format!("index of {base:020} has {indexed} entries for {records} records"));
+            }
+            // This is not a torn write: indexed data was durable, and recovery does not scan it again.
+            if last && !end.is_full && file.covers > end.end {
+                problems.push(damaged_before(base, end, file.covers));
+            }
+            format!("{indexed} entries up to {}", file.covers)
+        }
+        Err(e) => {
+            problems.push(format!("index of {base:020}: {e}; the next start rebuilds it"));
+            "damaged".to_owned()
+        }
+    }
+}
+
+fn damaged_before(base: u64, scan: &ScanEnd, limit: u64) -> String {
+    let ScanEnd { end, reason, .. } = scan;
+    format!("segment {base:020} is damaged at {end} ({reason}): it had records up to {limit}")
 }
 
 /// Returns whether the last segment was only preallocated: nothing was written to it, and the one before it has room.

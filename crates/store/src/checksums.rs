@@ -124,9 +124,15 @@ impl Checksums {
             _ if create == Create::Fresh => Some(create_file()?),
             _ => create_file().inspect_err(|e| warn!("create {}: {e}", path.display())).ok(),
         };
+
         let entries = file.as_ref().map_or(Ok(0), |file| file.len())? / ENTRY_LEN as u64;
-        let (recent, writing) = Default::default();
-        Ok(Checksums { file, seed, entries: entries.into(), recent, writing })
+        Ok(Checksums {
+            file,
+            seed,
+            entries: entries.into(),
+            recent: Mutex::default(),
+            writing: Mutex::default(),
+        })
     }
 
     /// Returns whether the checksums are backed by a file.
@@ -156,6 +162,7 @@ impl Checksums {
             (part, bytes) = bytes.split_at(bytes.len().min(BLOCK as usize - usize::from(last.len)));
             *last = Checksum { crc: crc32c::append(last.crc, part), len: last.len + part.len() as u16 };
         }
+
         let (blocks, rest) = bytes.as_chunks();
         crc32c::checksum_blocks(blocks).for_each(|crc| sums.push(Checksum { crc, len: BLOCK as u16 }));
         sums.extend((!rest.is_empty()).then(|| Checksum::of(rest)));
@@ -168,6 +175,7 @@ impl Checksums {
         sums.retain(|sum| sum.len > 0 && first * BLOCK + u64::from(sum.len) <= trusted.end);
         let mut at = first * BLOCK + sums.first().map_or(0, |sum| u64::from(sum.len));
         *self.recent.lock() = Recent { first, sums };
+
         while at < trusted.end {
             let mut bytes = vec![0; (trusted.end - at).min(CHUNK) as usize];
             data.read_at(&mut bytes, at)?;
@@ -182,10 +190,12 @@ impl Checksums {
         let _guard = self.writing.lock();
         let Recent { first, sums } = self.recent.lock().clone();
         sync()?;
+
         // After a failed write the checksums stay in memory, and the next sync writes them.
         if sums.is_empty() || self.write(first, &sums).is_err() {
             return Ok(());
         }
+
         let mut recent = self.recent.lock();
         recent.sums.drain(..sums.len() - 1);
         recent.first += sums.len() as u64 - 1;
@@ -206,12 +216,14 @@ impl Checksums {
         let number = to / BLOCK;
         let mut partial_block = vec![0; (to % BLOCK) as usize];
         data.read_at(&mut partial_block, number * BLOCK)?;
+
         if let Some(file) = self.file.as_ref().filter(|_| self.entries.load(Ordering::Acquire) > number) {
             self.entries.store(number, Ordering::Release);
             file.set_len(number * ENTRY_LEN as u64)?;
         }
         // Sync even if the file is already short: an earlier attempt may have failed at this point.
         self.sync()?;
+
         let mut recent = self.recent.lock();
         if !(recent.first..=recent.first + recent.sums.len() as u64).contains(&number) {
             *recent = Recent { first: number, sums: Vec::new() };
@@ -226,6 +238,7 @@ impl Checksums {
     pub fn replace(&self, first: u64, sums: &[Checksum]) -> io::Result<()> {
         let _guard = self.writing.lock();
         self.write(first, sums)?;
+
         let mut recent = self.recent.lock();
         for (number, sum) in (first..).zip(sums) {
             let known = number.checked_sub(recent.first).and_then(|at| recent.sums.get_mut(at as usize));
@@ -238,14 +251,14 @@ impl Checksums {
 
     /// Returns the checksums of a range of blocks.
     pub fn sums(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Checksum>> {
-        let (older, newer) = {
-            let recent = self.recent.lock();
-            let first = if recent.sums.is_empty() { blocks.end } else { recent.first };
-            let first = first.clamp(blocks.start, blocks.end);
-            let sum = |number: u64| recent.sums.get((number - recent.first) as usize).copied();
-            (blocks.start..first, (first..blocks.end).map(|n| sum(n).unwrap_or_default()).collect::<Vec<_>>())
-        };
-        let mut sums = self.stored(older, wait)?;
+        let recent = self.recent.lock();
+        let first = if recent.sums.is_empty() { blocks.end } else { recent.first };
+        let first = first.clamp(blocks.start, blocks.end);
+        let sum = |number: u64| recent.sums.get((number - recent.first) as usize).copied();
+        let newer: Vec<_> = (first..blocks.end).map(|n| sum(n).unwrap_or_default()).collect();
+        drop(recent);
+
+        let mut sums = self.stored(blocks.start..first, wait)?;
         sums.extend(newer);
         Ok(sums)
     }
@@ -264,6 +277,7 @@ impl Checksums {
         let sums = self.sums(blocks.clone(), wait)?;
         let start = blocks.start * BLOCK;
         let end = sums.last().map_or(0, |last| (blocks.end - 1) * BLOCK + u64::from(last.len)).max(range.end);
+
         let begin = out.len();
         out.resize(begin + (end - start) as usize, 0);
         let buffer = &mut out[begin..];
@@ -282,6 +296,7 @@ impl Checksums {
         let mut span = Span { skip, end: start + read as u64, damaged: Vec::new(), covered: start };
         let whole = sums.iter().take_while(|sum| u64::from(sum.len) == BLOCK).count();
         let mut crcs = crc32c::checksum_blocks(&buffer.as_chunks().0[..whole]);
+
         for ((number, sum), block) in blocks.zip(sums).zip(buffer.chunks(BLOCK as usize)) {
             let block_range = number * BLOCK..number * BLOCK + u64::from(sum.len);
             if span.covered == block_range.start {
@@ -305,6 +320,7 @@ impl Checksums {
     pub fn backfill(&self, data: &dyn File, range: Range<u64>) -> io::Result<()> {
         let first = range.start.div_ceil(BLOCK);
         let mut sums = self.sums(first..range.end.div_ceil(BLOCK).max(first), true)?;
+
         let mut changed = false;
         for (number, sum) in (first..).zip(&mut sums) {
             let len = (range.end - number * BLOCK).min(BLOCK);
@@ -312,10 +328,12 @@ impl Checksums {
                 let mut block = vec![0; len as usize];
                 data.read_at(&mut block, number * BLOCK)?;
                 if sum.matches(&block) {
-                    (*sum, changed) = (Checksum::of(&block), true);
+                    *sum = Checksum::of(&block);
+                    changed = true;
                 }
             }
         }
+
         if changed { self.replace(first, &sums) } else { Ok(()) }
     }
 
@@ -331,6 +349,7 @@ impl Checksums {
                 read => _ = read?,
             }
         }
+
         Ok(blocks.zip(entries).map(|(number, entry)| Checksum::decode(entry, self.seed, number)).collect())
     }
 

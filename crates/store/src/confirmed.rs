@@ -104,11 +104,13 @@ impl Store {
             confirmed.0.store(to, Ordering::SeqCst);
             return;
         };
+
         let Some(unconfirmed) = tail.unconfirmed.as_mut().filter(|_| before < to) else { return };
         confirmed.0.store(to, Ordering::SeqCst);
         let all_tracked = before >= unconfirmed.from;
         let tracked = unconfirmed.take_up_to(to);
         drop(tail);
+
         if !all_tracked {
             let waiting = |queue: &&Arc<Queue>| queue.waiters.load(Ordering::SeqCst) > 0;
             self.queues.sorted().iter().filter(waiting).for_each(|queue| each(queue, None));

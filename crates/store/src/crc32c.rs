@@ -46,6 +46,7 @@ fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [
         state[lane] = u64::from(!crcs[lane]);
         strides[lane] = &parts[lane].as_chunks::<8>().0.as_chunks::<STRIDE>().0[..count];
     }
+
     for at in 0..count {
         for word in 0..STRIDE {
             for (crc, strides) in state.iter_mut().zip(strides) {
@@ -53,6 +54,7 @@ fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [
             }
         }
     }
+
     for lane in 0..N {
         let (words, bytes) = parts[lane][count * 8 * STRIDE..].as_chunks::<8>();
         for word in words {

@@ -63,6 +63,7 @@ impl Store {
         }
         let ranges: Vec<_> = state.damaged.iter().collect();
         drop(state);
+
         let by_segment = |range: Range<u64>| {
             let segments = self.segments_of(&range).into_iter();
             segments.map(move |segment| range.start.max(segment.base)..range.end.min(segment.end()))
@@ -106,6 +107,7 @@ impl Store {
             let mut bytes = Vec::new();
             let span = segment.read_blocks(range.start..end, true, &mut bytes)?;
             span.damaged.iter().for_each(|blocks| self.record_damage(blocks));
+
             let intact = span.damaged.first().map_or(end, |blocks| blocks.start).min(span.covered);
             bytes.drain(..span.skip);
             bytes.truncate((intact.clamp(range.start, end) - range.start) as usize);
@@ -123,6 +125,7 @@ impl Store {
         let _no_truncation = self.maintenance.lock();
         let Ok(segment) = self.segment_of(range.start) else { return Ok(()) };
         let end = range.end.min(segment.end()).min(self.written());
+
         let mut intact = Vec::new();
         let mut rewritten = 0;
         let mut sums = Vec::new();
@@ -136,6 +139,7 @@ impl Store {
             sums.extend(block.is_new_sum.then(|| ((at - segment.base) / BLOCK, Checksum::of(&block.bytes))));
             intact.push(at..(at + BLOCK).min(segment.end()));
         }
+
         if rewritten > 0 || !sums.is_empty() {
             if segment.file.len()? < segment.size {
                 torn::reserve(&segment, segment.size)?;
@@ -147,6 +151,7 @@ impl Store {
             self.truncations.fetch_add(1, Ordering::AcqRel);
             self.damage.repaired_bytes.fetch_add(rewritten, Ordering::Relaxed);
         }
+
         let mut state = self.damage.state.lock();
         for block in &intact {
             state.damaged.remove(block);
@@ -167,6 +172,7 @@ impl Store {
     pub fn unreadable(&self, max: usize) -> Vec<Unreadable> {
         let damaged = self.damaged();
         let has_holes = self.first_hole().is_some();
+
         let mut found = Vec::new();
         for queue in self.queues.sorted() {
             let mut offsets = Ranges::default();
@@ -205,6 +211,7 @@ impl Store {
             if !wait {
                 return Err(ReadError::WouldBlock);
             }
+
             self.record_damage(&range);
             if !self
                 .wait_for_repair(&range, *deadline.get_or_insert_with(|| Instant::now() + MAX_REPAIR_WAIT))
@@ -236,13 +243,16 @@ impl Store {
             0 => (segment.end().min(self.written()) - at).min(BLOCK) as usize,
             len => len.into(),
         };
+
         let mut own = vec![0; len];
         // Rewriting a sector that cannot be read lets the device replace it.
         let is_readable = segment.file.read_at(&mut own, at - segment.base).is_ok_and(|read| read == len);
+
         // The last block may have grown since the copy was requested.
         let mut bytes = own.clone();
         bytes[..copy.len().min(len)].copy_from_slice(&copy[..copy.len().min(len)]);
         let differs = !is_readable || bytes != own;
+
         Ok(if sum.len > 0 && is_readable && sum.matches(&own) {
             Some(Block { bytes: own, differs: false, is_new_sum: false })
         } else if sum.len > 0 && sum.matches(&bytes) {
@@ -286,6 +296,7 @@ impl Ranges {
         if range.is_empty() {
             return;
         }
+
         let mut merged = range.clone();
         while let Some((&start, &end)) = self.0.range(..=merged.end).next_back()
             && end >= merged.start

@@ -22,6 +22,7 @@ impl Store {
         // Seal first, so that the index files list the topic and a truncation that undoes the deletion need not scan
         // their segments.
         self.seal_pending();
+
         // Block appends until the deletion is durable. Otherwise, after a crash, an acknowledged message of the new
         // topic would repeat queue offsets of the old one and be lost.
         let mut tail = self.tail.lock();
@@ -53,6 +54,7 @@ impl Store {
         if end < self.begin() || self.dropped.end_of(topic).is_some_and(|recorded| recorded >= end) {
             return Ok(false);
         }
+
         if end < tail.write {
             self.unseal_after(end)?;
         }
@@ -109,14 +111,17 @@ impl Store {
             if index.is_ok_and(|index| index.is_some_and(|(file, _)| file.covers <= end)) {
                 continue;
             }
+
             disk::remove_if_exists(&*self.disk, &sealed::path(&self.index_dir, segment.base))?;
             self.sync_dir(&self.index_dir)?;
+
             let Some(Keys::Sealed(file)) = self.keys.read().get(&segment.base).cloned() else { continue };
             let keys = Arc::new(ActiveKeys::default());
             keys.push_all(&file.all_keys()?);
             self.keys.write().insert(segment.base, Keys::Active(keys.clone()));
             self.pending_seals.lock().push_front((segment, keys));
         }
+
         self.threads.request_seal();
         Ok(())
     }
@@ -134,6 +139,7 @@ impl Store {
                     warn!("not indexed: {r}");
                 }
             })?;
+
             if found.damaged.is_some() {
                 // The next start skips or repairs the damage.
                 return Err(io::Error::other(format!("the log is damaged at {}", found.end)));

@@ -105,6 +105,7 @@ pub fn replace_without_dir_sync(disk: &dyn Disk, path: &Path, content: &[u8]) ->
     if disk.open(&temp, Create::No).is_ok() {
         disk.remove(&temp)?;
     }
+
     let file = disk.open(&temp, Create::Fresh)?;
     file.write_at(content, 0)?;
     file.sync()?;

@@ -80,6 +80,7 @@ impl DeletedTopics {
         if next.values().all(|end| *end <= log_end) {
             return Ok(());
         }
+
         next.values_mut().for_each(|end| *end = log_end.min(*end));
         self.put(disk, next)?;
         self.sync(disk)
@@ -93,6 +94,7 @@ impl DeletedTopics {
         if next.len() == before {
             return Ok(());
         }
+
         self.put(disk, next)?;
         self.sync(disk)
     }

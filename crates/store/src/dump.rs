@@ -19,6 +19,7 @@ pub fn dump(
 ) -> io::Result<Option<(u64, String)>> {
     let log = dir.join("commitlog");
     let bases = segment::list_bases(disk, &log)?;
+
     let mut more = true;
     let mut end = (0, "no segments".to_owned());
     for base in bases {
@@ -26,6 +27,7 @@ pub fn dump(
         if segment.end() <= from {
             continue;
         }
+
         // A scan must start at a record boundary, so start at the segment's base.
         let scanned = scan(&segment, base, |record| {
             if more && record.physical_offset >= from as i64 {
@@ -35,6 +37,7 @@ pub fn dump(
         if !more {
             return Ok(None);
         }
+
         end = (scanned.end, scanned.reason.to_owned());
         if !scanned.is_full {
             break;

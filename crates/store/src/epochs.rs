@@ -82,8 +82,10 @@ impl Epochs {
             }
             _ => {}
         }
+
         self.epochs.push(new);
         self.promised = self.promised.max(new.epoch);
+
         // Prune the epochs whose records have all been deleted.
         let expired = self.epochs.iter().skip(1).take_while(|next| next.begin <= begin).count();
         self.epochs.drain(..expired);

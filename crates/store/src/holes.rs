@@ -28,6 +28,7 @@ impl Store {
         if self.first_hole().is_some() && (self.repaired_bytes() > 0 || !self.is_damaged()) {
             self.reindex(&self.maintenance.lock(), |_| Ok(()))?;
         }
+
         let Some(last) = self.holes.lock().last().cloned() else { return Ok(()) };
         self.mark_unclean()?;
         if last.end >= self.written() {
@@ -37,6 +38,7 @@ impl Store {
                 to = last.end,
                 "the end of the commit log is damaged or missing, and is truncated"
             );
+
             // In controller mode the data is replicated again, and the controllers report it if no member has it.
             let is_replicated = has_master || self.epochs().promised > 0;
             self.set_aside(to, if is_replicated { Kind::Tail } else { Kind::Lost })?;

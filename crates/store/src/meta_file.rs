@@ -39,6 +39,7 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> MetaFile<T> {
         if !edit(&mut next)? {
             return Ok(false);
         }
+
         let text = serde_json::to_vec(&next).map_err(io::Error::from)?;
         mirror::write(disk, &self.path, &text)?;
         *self.current.lock() = next;

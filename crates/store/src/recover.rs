@@ -70,6 +70,7 @@ pub(crate) fn recover(
     // on them.
     context.disk.sync_dir(context.log)?;
     context.disk.sync_dir(context.index)?;
+
     let mut damaged = Vec::new();
     let mut segments = open_segments(context, config, &mut damaged)?;
     let mut r = Recovered { damaged, ..Recovered::default() };
@@ -79,6 +80,7 @@ pub(crate) fn recover(
         context.disk.sync_dir(context.log)?;
         segments.push(first);
     }
+
     let durable = durable_end(context, &segments)?;
     for (i, segment) in segments.iter().enumerate() {
         let scanned = recover_segment(context, dropped, segment, durable.min(segment.end()), &mut r)?;
@@ -88,6 +90,7 @@ pub(crate) fn recover(
             break;
         }
     }
+
     remove_stale_files(context, &r.segments)?;
     if r.segments.last().is_some_and(|s| s.end() == r.end) {
         let next = Segment::create(context.disk, context.log, r.end, config.segment_bytes)?;
@@ -133,18 +136,21 @@ pub(crate) fn detect_truncation(
         context.disk.remove(&segment::path(context.log, last))?;
         bases.pop();
     }
+
     let Some(&base) = bases.last() else { return Ok(()) };
     let last = Segment::open(context.disk, context.log, base, Create::No)?;
     // If checksums cover the missing range, it is repaired instead.
     if last.size >= config.segment_bytes || last.checksums.durable_end()? > last.size {
         return Ok(());
     }
+
     // An index file that cannot be read is not used either.
     let index = IndexFile::open(context.disk, context.index, base).ok().flatten();
     let covered = index.map(|(file, _)| file.covers).filter(|covers| *covers > last.end());
     if last.size > 0 || covered.is_some() {
         found()?;
     }
+
     let Some(covered) = covered else { return Ok(()) };
     warn!(base, "the last segment was truncated: it ends at {}, and had records up to {covered}", last.end());
     context.disk.remove(&sealed::path(context.index, base))
@@ -168,6 +174,7 @@ fn remove_stale_files(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) 
             context.disk.sync_dir(context.index)?;
         }
     }
+
     let dir = checksums::dir(context.log);
     let parse_base = |name: &String| segment::parse_base(name.split('.').next()?);
     let is_stale = |base| segments.binary_search_by_key(&base, |s| s.base).is_err();
@@ -175,6 +182,7 @@ fn remove_stale_files(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) 
     if stale.is_empty() {
         return Ok(());
     }
+
     stale.retain(|name| parse_base(name).is_some_and(is_stale));
     stale.iter().try_for_each(|name| context.disk.remove(&dir.join(name)))?;
     Ok(context.disk.sync_dir(&dir)?)
@@ -209,6 +217,7 @@ fn open_segments(
     let mut bases = segment::list_bases(context.disk, context.log)?;
     bases.extend(lost_segments(context, config, &bases)?);
     bases.sort_unstable();
+
     let mut segments = Vec::new();
     for (i, base) in bases.iter().enumerate() {
         (context.progress)();
@@ -221,6 +230,7 @@ fn open_segments(
             Some(next) => return Err(OpenError::Gap { end: base + found.size, next: *next }),
             None => found.size.max(durable_len).max(config.segment_bytes),
         };
+
         if durable_len > found.size {
             warn!(base, "a segment is missing or truncated: it has {} of {durable_len} bytes", found.size);
             damaged.push(Segment::resized(&found, size).blocks_of(base + found.size..base + durable_len));
@@ -248,6 +258,7 @@ fn lost_segments(
     let names = disk::list_if_exists(context.disk, &checksums::dir(context.log))?;
     let checksummed =
         Vec::from_iter(names.iter().filter_map(|name| segment::parse_base(name.strip_suffix(".log")?)));
+
     // Segments are sealed in order, and retention never deletes an unsealed one.
     let mut unsealed_from = first;
     while let Some(base) = unsealed_from.checked_sub(config.segment_bytes)
@@ -256,6 +267,7 @@ fn lost_segments(
     {
         unsealed_from = base;
     }
+
     for &base in &checksummed {
         let checksums =
             || Checksums::open(context.disk, &checksums::segment_path(context.log, base), base, Create::No);
@@ -325,6 +337,7 @@ fn skips_offsets(file: &IndexFile, rows: &[DirectoryRow], dropped: &DeletedTopic
     // A hole explains missing offsets, and a scan would not find them.
     let late = rows.iter().filter(is_late).find(|row| r.holes.is_empty() && !is_dropped(row, file, dropped));
     let Some(DirectoryRow { topic, queue, row: Row { first, .. } }) = late else { return false };
+
     warn!(
         base = file.base,
         "index file omits offsets of {topic}/{queue} before {first}, scanning its segment"
@@ -352,6 +365,7 @@ fn recover_segment(
     let mut index = usable_index(context, segment);
     let outdated =
         index.take_if(|(file, rows)| is_outdated(file, dropped) || skips_offsets(file, rows, dropped, r));
+
     if let Some((file, rows)) = &index
         && file.covers == segment.end()
     {
@@ -364,6 +378,7 @@ fn recover_segment(
         r.end = segment.end();
         return Ok(None);
     }
+
     let active = Arc::new(ActiveKeys::default());
     let mut from = segment.base;
     if let Some((file, rows)) = &index {
@@ -386,6 +401,7 @@ fn recover_segment(
             }
         }
     }
+
     r.scanned += scan.end - from;
     r.keys.push(Keys::Active(active.clone()));
     if scan.is_full {
@@ -411,6 +427,7 @@ fn index_records(
     let covered = segment.durable_end()?;
     let mut from = durable.start;
     r.unverified = None;
+
     let end = loop {
         let end = scan(segment, from, |record| {
             (context.progress)();
@@ -428,6 +445,7 @@ fn index_records(
         if end.is_full || end.end >= durable.end {
             break end;
         }
+
         let (next, damaged) = skip_damage(segment, end.end, durable.end)?;
         from = next.unwrap_or(durable.end);
         warn!(from = end.end, to = from, "skipping a damaged range of the commit log: {}", end.reason);
@@ -437,6 +455,7 @@ fn index_records(
             break ScanEnd { end: from, is_full: true, ..end };
         }
     };
+
     let trusted = from - segment.base..if end.is_full { segment.size } else { end.end - segment.base };
     segment.checksums.resume(&*segment.file, trusted)?;
     Ok(end)
@@ -474,6 +493,7 @@ fn load_partial(
         }
         loaded.push((row, entries));
     }
+
     active.push_all(&file.all_keys()?);
     for (row, entries) in loaded {
         queues.get_or_create(&row.topic, row.queue).load(segment.base, &row.row, file, Some(entries));

@@ -50,12 +50,14 @@ impl Store {
             self.disk.open(&path, Create::No)?,
             Create::No,
         )?;
+
         let end = scan(&older, base, |_| ())?;
         if older.end() != begin || !end.is_full {
             let at = end.end;
             let why = end.reason;
             return Err(io::Error::other(format!("segment {base:020} ends at {at} ({why}), not at {begin}")));
         }
+
         older.file.sync()?;
         self.dropped.add_older(&*self.disk, dropped, base..=begin)?;
         self.add_older_epochs(epochs)?;
@@ -71,6 +73,7 @@ impl Store {
         let exists = |path: PathBuf| {
             !self.disk.open(&path, Create::No).is_err_and(|e| e.kind() == io::ErrorKind::NotFound)
         };
+
         let mut missing = Vec::new();
         let mut indexes = Vec::new();
         let mut lacks_checksums = false;
@@ -88,6 +91,7 @@ impl Store {
         if missing.is_empty() && indexes.is_empty() && !lacks_checksums {
             return Ok(());
         }
+
         // Damage would become a hole during reindexing, so it must be repaired first.
         for segment in indexes.iter().chain(&self.unindexed()) {
             self.verify(segment, segment.base..segment.end().min(self.written()))?;
@@ -95,6 +99,7 @@ impl Store {
         if self.is_damaged() {
             return Ok(());
         }
+
         self.reindex(&maintenance, |end| {
             for segment in &missing {
                 warn!(
@@ -121,10 +126,12 @@ impl Store {
         // Recovery must find all checksums and no leftovers of a failed write.
         tail.erase_dirty().map_err(io::Error::other)?;
         self.flush_now();
+
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
         change(tail.write)?;
         *spare = None;
+
         let recovery_context = self.recovery_context();
         let recovered =
             recover::recover(&recovery_context, &self.config, &self.dropped).map_err(io::Error::other);
@@ -136,6 +143,7 @@ impl Store {
             }
         });
         done.inspect_err(|e| self.fail(format!("index the log again: {e}")))?;
+
         self.truncations.fetch_add(1, Ordering::AcqRel);
         drop((no_flush, spare, tail));
         self.apply_starts();
@@ -171,9 +179,11 @@ impl Store {
                 segment.file.read_at(&mut bytes, at)?;
                 file.write_at(&bytes, at)?;
             }
+
             file.sync()?;
             self.disk.rename(&temporary, &segment::path(&self.log_dir, segment.base))
         };
+
         write().inspect_err(|_| _ = self.disk.remove(&temporary))
     }
 

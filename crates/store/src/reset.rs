@@ -35,15 +35,18 @@ impl Store {
         let mut tail = self.tail.lock();
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
+
         if begin.checked_add(self.config.segment_bytes).is_none_or(|end| end > i64::MAX as u64) {
             let why = format!("reset the log to {begin}: no segment fits after that offset");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         self.check_alive(&tail).map_err(io::Error::other)?;
+
         info!(from = self.begin(), to = tail.write, begin, "discarding the log and starting an empty one");
         let segment = self.replace_files(begin, tail.write)?;
         *spare = None;
         self.reset_state(segment, &mut tail);
+
         drop((no_flush, spare, tail));
         self.notify_appended();
         self.refresh_usage();
@@ -84,6 +87,7 @@ impl Store {
             // Sync after each removal, or a power loss could reorder them.
             self.sync_dir(file.parent().unwrap_or(&self.log_dir))?;
         }
+
         self.dropped.remove_up_to(&*self.disk, old_end)?;
         // They would hide the records of a log that begins earlier than the old one.
         self.starts.update(&*self.disk, |starts| {
@@ -91,6 +95,7 @@ impl Store {
         })?;
         self.sync_dir(&self.config.dir)?;
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, 0)?;
+
         let first = Segment::create(&*self.disk, &self.log_dir, begin, self.config.segment_bytes)?;
         self.sync_dir(&self.log_dir)?;
         Ok(first)
@@ -101,12 +106,14 @@ impl Store {
         let begin = segment.base;
         // Mark the queues first, so that a reader whose data has disappeared sees that its queue was removed.
         self.queues.clear().iter().for_each(|q| q.remove());
+
         let keys = Arc::new(ActiveKeys::default());
         *self.keys.write() = BTreeMap::from([(begin, Keys::Active(keys.clone()))]);
         self.pending_seals.lock().clear();
         self.holes.lock().clear();
         self.sealed.notify_all();
         self.cache.write().clear();
+
         tail.reposition(Tail::new(segment.clone(), begin, 0, keys));
         self.queues.confirmed.end_at(begin);
         let mut segments = self.segments.write();
@@ -114,6 +121,7 @@ impl Store {
         // Update under the lock, so that no reader pairs the new segment with the old end.
         self.written.store(begin, Ordering::Release);
         drop(segments);
+
         self.truncations.fetch_add(1, Ordering::AcqRel);
         self.flushed.send_replace(begin);
     }

@@ -78,7 +78,8 @@ pub fn correct_future_times(sealed: &mut [SegmentInfo], now_ms: i64) {
 /// the offset `hold` on is retained at any age and disk usage, because it holds scheduled messages.
 pub fn decide_removal(
     sealed: &[SegmentInfo],
-    (hold, keep): (u64, Keep),
+    hold: u64,
+    keep: Keep,
     now_ms: i64,
     used_percent: u8,
     policy: &RetentionPolicy,
@@ -89,12 +90,14 @@ pub fn decide_removal(
         Keep::From(begin) if !forced => hold.min(begin),
         _ => hold,
     };
+
     let due = used_percent >= policy.force_percent
         || used_percent >= policy.max_used_percent
         || policy.delete_hours.contains(&hour);
     if !due {
         return Vec::new();
     }
+
     sealed
         .iter()
         .take_while(|s| s.end <= hold)
@@ -153,13 +156,9 @@ mod tests {
             ("the hour, later", day + 28 * HOUR, 10, &[0, 1, 2]),
         ];
         for (what, now, used, want) in cases {
-            assert_eq!(
-                decide_removal(&sealed, (u64::MAX, Keep::Nothing), now, used, &policy),
-                want,
-                "{what}"
-            );
+            assert_eq!(decide_removal(&sealed, u64::MAX, Keep::Nothing, now, used, &policy), want, "{what}");
         }
-        let held = |hold, used| decide_removal(&sealed, (hold, Keep::Nothing), day + 4 * HOUR, used, &policy);
+        let held = |hold, used| decide_removal(&sealed, hold, Keep::Nothing, day + 4 * HOUR, used, &policy);
         assert_eq!(held(1, 50), [0], "held segments do not expire");
         assert_eq!(held(0, 99), [] as [u64; 0], "held segments survive a full disk");
         assert!(!rejects_writes(89, &policy));

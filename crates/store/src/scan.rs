@@ -41,15 +41,18 @@ pub(crate) fn scan_until(
     let mut at = from;
     let mut wanted = 0;
     let mut window = Vec::new();
+
     // Evict data that had to be read from disk, so that the next reads reuse its pages. Allocating new pages can cost
     // more than the scan itself.
     let is_cold = segment.is_cold(from);
     let mut evicted = from - segment.base;
+
     loop {
         if is_cold && at - segment.base >= evicted + 2 * EVICTION_BYTES {
             segment.file.evict(evicted, EVICTION_BYTES);
             evicted += EVICTION_BYTES;
         }
+
         let end = (at + CHUNK.min(until - at).max(BLOCK).max(wanted)).min(segment.end());
         window.clear();
         let span = segment.read_blocks(at..end, true, &mut window)?;
@@ -57,6 +60,7 @@ pub(crate) fn scan_until(
         let damaged = span.damaged.into_iter().find(|blocks| blocks.end > at);
         let usable = damaged.as_ref().map_or(span.end, |damaged| damaged.start.min(span.end)).clamp(at, end);
         let mut rest = &window[span.skip..][..(usable - at) as usize];
+
         wanted = loop {
             if at >= until {
                 return ended(at, false, "limit of the scan");
@@ -67,7 +71,8 @@ pub(crate) fn scan_until(
             match parse_item(rest, at, segment.size as usize) {
                 Item::Record(r) => {
                     each(&r);
-                    (at, rest) = (at + r.total_size as u64, &rest[r.total_size..]);
+                    at += r.total_size as u64;
+                    rest = &rest[r.total_size..];
                 }
                 Item::Blank(size) if at + size as u64 == segment.end() => return ended(at, true, "blank"),
                 Item::Blank(_) => return ended(at, false, "blank of a wrong size"),
@@ -98,6 +103,7 @@ pub(crate) fn skip_damage(
         [MAGIC_V1, MAGIC_V2].iter().any(|magic| head[4..8] == magic.to_be_bytes())
             && head[28..36] == at.to_be_bytes()
     };
+
     let mut damaged = Vec::new();
     let mut window = Vec::new();
     let mut next = None;
@@ -107,6 +113,7 @@ pub(crate) fn skip_damage(
         let read_end = (end + HEAD).min(segment.end());
         window.clear();
         let span = segment.read_blocks(start..read_end, true, &mut window)?;
+
         let mut at = start.max(from + 1);
         while at < end && at + HEAD <= read_end && next.is_none() {
             if let Some(blocks) = span.damaged.iter().find(|blocks| blocks.contains(&at)) {
@@ -117,9 +124,11 @@ pub(crate) fn skip_damage(
             next = (is_head(head, at) && scan_until(segment, at, at + 1, |_| ())?.end > at).then_some(at);
             at += 1;
         }
+
         damaged.extend(span.damaged.into_iter().filter(|blocks| blocks.start < next.unwrap_or(end)));
         start = end;
     }
+
     if damaged.is_empty() {
         // Without checksums, the damage could be anywhere in the range.
         damaged.push(segment.blocks_of(from..next.unwrap_or(until)));

@@ -42,6 +42,7 @@ impl Store {
             pass.begin(self.written(), self);
             self.restore_files()?;
         }
+
         // A truncation could change the bytes between reading them and writing their checksums.
         let _no_truncation = self.maintenance.lock();
         let found = self.segments.read().iter().rev().find(|s| Some(s.base) <= pass.base).cloned();
@@ -49,6 +50,7 @@ impl Store {
         if Some(segment.base) != pass.base || pass.truncations != self.truncations.load(Ordering::Acquire) {
             pass.begin(segment.base, self);
         }
+
         let from = pass.next;
         let end = segment.end().min(self.flushed_offset());
         let bytes = if from < end {
@@ -68,6 +70,7 @@ impl Store {
                 }
                 _ => 0,
             };
+
             pass.index_at += bytes;
             if bytes == 0 {
                 let Some(older) = segment.base.checked_sub(1) else { return Ok(None) };
@@ -75,6 +78,7 @@ impl Store {
             }
             bytes
         };
+
         self.scrubbed_bytes.fetch_add(bytes, Ordering::Relaxed);
         Ok(Some(bytes))
     }
@@ -107,6 +111,7 @@ impl Store {
         if reached.is_full {
             self.verify(segment, reached.end.min(end)..end)?;
         }
+
         // Only whole blocks: appends maintain the checksum of the log's last block.
         let whole = if pass.next == segment.end() {
             segment.size
@@ -120,6 +125,7 @@ impl Store {
             debug!(base = segment.base, "write missing checksums: {e}");
         }
         pass.intact_from = pass.intact_from.max(segment.base + whole);
+
         if pass.next < until {
             let (next, damaged) = skip_damage(segment, pass.next, end)?;
             damaged.iter().for_each(|blocks| self.record_damage(blocks));

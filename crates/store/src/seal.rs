@@ -34,6 +34,7 @@ impl Store {
             if let Err(e) = self.seal(&segment, &keys, segment.end()) {
                 return warn!("index of segment {:020} not written, trying again later: {e}", segment.base);
             }
+
             self.pending_seals.lock().pop_front();
             self.sealed.notify_all();
         }
@@ -55,6 +56,7 @@ impl Store {
         if self.has_hole_in(segment.base..covers) {
             return Ok(());
         }
+
         let mut rows = Vec::new();
         let mut queues = Vec::new();
         for queue in self.queues.sorted() {
@@ -63,6 +65,7 @@ impl Store {
                 queues.push(queue);
             }
         }
+
         // Read the deletions after the queues. A deletion is recorded before its queues are removed, so no topic is
         // missing from both.
         let omitted_topics = self.dropped.topics_at(segment.base);
@@ -75,10 +78,12 @@ impl Store {
             omitted_topics,
             keys: keys.sorted(),
         };
+
         let file = sealed::write(&*self.disk, &self.index_dir, &mut content, |i, from, n, out| {
             queues[i].entries(from, n, true, out)
         })?;
         self.sync_dir(&self.index_dir)?;
+
         if covers == segment.end() {
             for (queue, row) in queues.iter().zip(&content.rows) {
                 if row.row.count > 0 {

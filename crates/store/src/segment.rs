@@ -62,8 +62,14 @@ impl Segment {
     }
 
     fn new(base: u64, size: u64, file: Arc<dyn File>, checksums: Arc<Checksums>) -> Arc<Segment> {
-        let (last_store_time, synced) = Default::default();
-        Arc::new(Segment { base, size, file, checksums, last_store_time, synced })
+        Arc::new(Segment {
+            base,
+            size,
+            file,
+            checksums,
+            last_store_time: AtomicI64::new(0),
+            synced: AtomicU64::new(0),
+        })
     }
 
     /// Returns the physical offset after its last byte.
@@ -120,6 +126,7 @@ impl Segment {
         if self.synced.load(Ordering::Acquire) >= wanted {
             return Ok(());
         }
+
         self.checksums.store_after(|| self.file.sync())?;
         self.synced.fetch_max(wanted, Ordering::Release);
         Ok(())

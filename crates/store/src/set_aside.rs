@@ -48,12 +48,14 @@ pub(crate) fn copy(
     dir: &Path,
     segments: &[Arc<Segment>],
     mut range: Range<u64>,
-    (kind, time): (Kind, i64),
+    kind: Kind,
+    time: i64,
 ) -> io::Result<u64> {
     if kind == Kind::Tail {
         range.end = range.end.min(range.start + MAX_TAIL_BYTES);
     }
     let path = dir.join(format!("{}{:013}-{:020}", kind.prefix(), time.max(0), range.start));
+
     let write = || {
         disk.create_dir_all(dir)?;
         let file = disk.open(&path, Create::Fresh)?;
@@ -66,6 +68,7 @@ pub(crate) fn copy(
                 file.write_at(&bytes[span.skip..][..(end - at).min(CHUNK) as usize], at - range.start)?;
             }
         }
+
         if kind == Kind::Lost {
             return file.sync().and_then(|()| disk.sync_dir(dir));
         }
@@ -73,6 +76,7 @@ pub(crate) fn copy(
         tails.iter().rev().skip(MAX_TAILS).try_for_each(|name| disk.remove(&dir.join(name)))
     };
     let Err(e) = write() else { return Ok(range.end - range.start) };
+
     // Free the space of the partial copy.
     let _ = disk.remove(&path);
     let why = format!("set {} bytes of the log aside in {}: {e}", range.end - range.start, path.display());
@@ -100,8 +104,8 @@ impl Store {
         let range = from.max(self.begin())..self.written();
         if !range.is_empty() {
             let segments = self.segments_of(&range);
-            let label = (kind, self.last_store_time());
-            let bytes = copy(&*self.disk, &dir(&self.log_dir), &segments, range, label)?;
+            let time = self.last_store_time();
+            let bytes = copy(&*self.disk, &dir(&self.log_dir), &segments, range, kind, time)?;
             self.set_aside_bytes.fetch_add(bytes, Ordering::Relaxed);
         }
         Ok(())

@@ -21,6 +21,7 @@ impl Store {
         if let Ok(Err(e)) = active.map(|segment| segment.checksums.sync()) {
             warn!("sync the checksums of the commit log: {e}");
         }
+
         let keep = *self.keep.lock();
         self.remove_by(now_ms, keep, || self.retention.lock().clone());
     }
@@ -35,19 +36,22 @@ impl Store {
     fn remove_by(&self, now_ms: i64, keep: Keep, policy: impl Fn() -> RetentionPolicy) {
         let _guard = self.maintenance.lock();
         self.seal_pending_locked();
+
         let is_filling = self.refresh_usage().is_some_and(|used| used >= policy().max_used_percent);
         if let Err(e) = self.expire_set_aside(now_ms - policy().reserved_ms, is_filling) {
             warn!("remove expired files of set-aside: {e}");
         }
+
         for _ in 0..retention::MAX_REMOVALS {
             let Some(used) = self.refresh_usage() else { return };
             let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
             let policy = policy();
             let sealed = self.sealed_segments(now_ms);
-            let removable = retention::decide_removal(&sealed, (hold, keep), now_ms, used, &policy);
+            let removable = retention::decide_removal(&sealed, hold, keep, now_ms, used, &policy);
             if removable.is_empty() {
                 return;
             }
+
             for base in removable {
                 if let Err(e) = self.remove_segment(base) {
                     return warn!("remove segment {base:020}: {e}");
@@ -60,6 +64,7 @@ impl Store {
                 info!(base, used_percent = used, early, "segment removed");
             }
         }
+
         self.refresh_usage();
     }
 
@@ -113,6 +118,7 @@ impl Store {
         let space = self.space().inspect_err(|e| warn!("cannot measure disk usage: {e}")).ok()?;
         let used = space.used_percent();
         self.used_percent.store(used, Ordering::Relaxed);
+
         let refused = retention::rejects_writes(used, &self.retention.lock());
         if self.full.swap(refused, Ordering::Relaxed) != refused {
             warn!(used_percent = used, refused, "disk usage crossed the limit for writes");
@@ -124,6 +130,7 @@ impl Store {
     pub fn space(&self) -> io::Result<Space> {
         let all = self.disk.space(&self.log_dir)?;
         let Some(total) = self.config.space_bytes else { return Ok(all) };
+
         let mut used_bytes = 0;
         let checksums = checksums::dir(&self.log_dir);
         let set_aside = set_aside::dir(&self.log_dir);
@@ -134,6 +141,7 @@ impl Store {
                     self.disk.open(&dir.join(name), Create::No).and_then(|file| file.len()).unwrap_or(0);
             }
         }
+
         let own = Space { total, free: total.saturating_sub(used_bytes) };
         Ok(if own.used_percent() > all.used_percent() { own } else { all })
     }
@@ -144,6 +152,7 @@ impl Store {
         segments.pop();
         let first_unsealed = self.pending_seals.lock().front().map_or(u64::MAX, |(s, _)| s.base);
         let sealed = segments.iter().take_while(|s| s.base < first_unsealed);
+
         let info_of = |s: &Arc<Segment>| SegmentInfo {
             base: s.base,
             end: s.end(),
@@ -160,10 +169,12 @@ impl Store {
         disk::remove_if_exists(&*self.disk, &segment::path(&self.log_dir, base))?;
         // Sync each removal. If a power loss restored this segment but not the next one, the log would have a gap.
         self.sync_dir(&self.log_dir)?;
+
         self.segments.write().retain(|s| s.base != base);
         self.keys.write().remove(&base);
         let begin = self.begin();
         self.queues.sorted().iter().for_each(|q| q.remove_before(begin));
+
         // Retain this segment's index file for the next offsets of idle queues. Newer index files have them too, but a
         // failover may rewrite those.
         for name in self.disk.list(&self.index_dir)? {

@@ -40,6 +40,7 @@ impl Store {
         if !starts.queues.iter().any(|(topic, id, _)| is_unused(topic, *id)) {
             return Ok(());
         }
+
         self.starts.update(&*self.disk, |recorded| {
             // This log may start later than the master's. A queue that is idle there is idle here too.
             *recorded = QueueStarts { physical: starts.physical.max(self.begin()), ..starts };
@@ -55,6 +56,7 @@ impl Store {
         if physical < self.begin() {
             return;
         }
+
         for (topic, id, first) in queues.iter().filter(|(topic, ..)| !self.is_dropped(topic, physical)) {
             if let Some(queue) = self.queue_or_create(topic, *id).filter(|queue| queue.next() == 0) {
                 queue.begin_at(*first);

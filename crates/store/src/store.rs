@@ -168,18 +168,11 @@ impl Store {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why).into());
         }
+
         let log_dir = config.dir.join("commitlog");
         let index_dir = config.dir.join("index");
-        disk.create_dir_all(&log_dir)?;
-        disk.create_dir_all(&index_dir)?;
-        if let Err(e) = disk.create_dir_all(&checksums::dir(&log_dir)) {
-            warn!("create the directory of checksums: {e}");
-        }
-        let lock = disk.lock(&config.dir.join("lock")).map_err(|e| match e.kind() {
-            io::ErrorKind::WouldBlock => OpenError::Locked(config.dir.clone()),
-            _ => e.into(),
-        })?;
-        disk.sync_dir(&config.dir)?;
+        let lock = create_and_lock(&*disk, &config.dir, &log_dir, &index_dir)?;
+
         let dropped = DeletedTopics::load(&*disk, &config.dir)?;
         let epochs = MetaFile::<Epochs>::load(&*disk, &config.dir, epochs::FILE)?;
         let is_replicated = epochs.current().promised > 0;
@@ -188,6 +181,7 @@ impl Store {
             RecoveryContext { disk: &*disk, log: &log_dir, index: &index_dir, is_replicated, progress };
         recover::detect_truncation(&context, &config, || unclean_shutdown.mark(&*disk, &config.dir))?;
         let found = recover::recover(&context, &config, &dropped)?;
+
         let persisted = PersistedConfirmOffset::load(&*disk, &config.dir);
         if found.end < persisted.get() {
             warn!(end = found.end, confirmed = persisted.get(), "the log ends before what was confirmed");
@@ -196,14 +190,39 @@ impl Store {
         }
         dropped.end_at(&*disk, found.end)?;
         epochs::end_at(&epochs, &*disk, &config.dir, found.end)?;
+
+        let directory =
+            LockedDirectory { log_dir, index_dir, lock, dropped, epochs, unclean_shutdown, persisted };
+        let store = Store::from_recovered(config, disk, directory, found)?;
+
+        store.apply_starts();
+        store.flush_now();
+        progress();
+        store.seal_pending();
+        progress();
+        store.refresh_usage();
+        Ok(store)
+    }
+
+    fn from_recovered(
+        config: StoreConfig,
+        disk: Arc<dyn Disk>,
+        directory: LockedDirectory,
+        found: Recovered,
+    ) -> io::Result<Arc<Store>> {
+        let LockedDirectory { log_dir, index_dir, lock, dropped, epochs, unclean_shutdown, persisted } =
+            directory;
+
         let Recovered { scanned, end, unverified, .. } = found;
         let opened = RecoverySummary { segments: found.segments.len(), scanned, end, unverified };
         info!(segments = opened.segments, scanned = opened.scanned, end = opened.end, "store opened");
+
         let active =
             found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         // Sealed segments were synced before they were sealed.
         let durable = found.unsealed.first().map_or(active.base, |(s, _)| s.base);
         let keys = found.segments.iter().map(|s| s.base).zip(found.keys).collect();
+
         let store = Arc::new(Store {
             tail: Mutex::new(Tail::new(active, found.end, found.last_time, found.active_keys)),
             role_generation: AtomicU64::new(0),
@@ -249,13 +268,8 @@ impl Store {
             log_dir,
             index_dir,
         });
+
         found.damaged.iter().for_each(|blocks| store.record_damage(blocks));
-        store.apply_starts();
-        store.flush_now();
-        progress();
-        store.seal_pending();
-        progress();
-        store.refresh_usage();
         Ok(store)
     }
 
@@ -268,11 +282,13 @@ impl Store {
     /// scan.
     pub fn close(&self) {
         // Stop appends first, or the threads might never run out of work. An append in progress finishes its batch.
-        let (segment, keys, end) = {
-            let mut tail = self.tail.lock();
-            tail.closed = true;
-            (tail.segment.clone(), tail.keys.clone(), tail.write)
-        };
+        let mut tail = self.tail.lock();
+        tail.closed = true;
+        let segment = tail.segment.clone();
+        let keys = tail.keys.clone();
+        let end = tail.write;
+        drop(tail);
+
         self.threads.stop();
         self.flush_now();
         self.persist_confirmed();
@@ -280,6 +296,7 @@ impl Store {
         if self.is_stopped() || self.flushed_offset() < end {
             return;
         }
+
         let _guard = self.maintenance.lock();
         if let Err(e) = self.seal(&segment, &keys, end) {
             warn!("index of the last segment not written, the next start scans it: {e}");
@@ -484,4 +501,36 @@ impl Drop for Store {
         // If `close` was not called, wake the threads so that they exit now instead of at their next timeout.
         self.threads.signal_stop();
     }
+}
+
+/// A store's directory, with the small files that recovery has brought in line with the log.
+struct LockedDirectory {
+    log_dir: PathBuf,
+    index_dir: PathBuf,
+    lock: Box<dyn Send + Sync>,
+    dropped: DeletedTopics,
+    epochs: MetaFile<Epochs>,
+    unclean_shutdown: UncleanShutdown,
+    persisted: PersistedConfirmOffset,
+}
+
+/// Creates the directories of a store, and returns the lock that keeps other processes out of them.
+fn create_and_lock(
+    disk: &dyn Disk,
+    dir: &Path,
+    log_dir: &Path,
+    index_dir: &Path,
+) -> Result<Box<dyn Send + Sync>, OpenError> {
+    disk.create_dir_all(log_dir)?;
+    disk.create_dir_all(index_dir)?;
+    if let Err(e) = disk.create_dir_all(&checksums::dir(log_dir)) {
+        warn!("create the directory of checksums: {e}");
+    }
+
+    let lock = disk.lock(&dir.join("lock")).map_err(|e| match e.kind() {
+        io::ErrorKind::WouldBlock => OpenError::Locked(dir.to_owned()),
+        _ => e.into(),
+    })?;
+    disk.sync_dir(dir)?;
+    Ok(lock)
 }

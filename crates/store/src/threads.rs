@@ -160,6 +160,7 @@ impl Threads {
             let due = last + work.interval;
             self.flush_wake.wait_until(&mut work, due);
         }
+
         let taken = *work;
         // Safe to clear: the flush covers everything written, and no request exceeds that.
         work.requested = 0;
@@ -181,8 +182,11 @@ impl Threads {
         if !work.stop && !work.seal && !work.spare && !work.retention {
             self.files_wake.wait_until(&mut work, until);
         }
+
         let taken = *work;
-        (work.seal, work.spare, work.retention) = (false, false, false);
+        work.seal = false;
+        work.spare = false;
+        work.retention = false;
         taken
     }
 
@@ -203,6 +207,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
     loop {
         let work = threads.scrub_work(step_at.min(tick_at));
         let Some(store) = store.upgrade().filter(|store| !work.stop && !store.is_stopped()) else { return };
+
         let now = Instant::now();
         if now >= tick_at {
             tick_at = now + TICK;
@@ -215,6 +220,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
                 tick_at = now + RETENTION_INTERVAL;
             }
         }
+
         if work.bytes_per_second == 0 {
             step_at = tick_at;
         } else if now >= step_at {
@@ -245,10 +251,12 @@ fn run_flush(threads: &Threads, store: &Weak<Store>) {
         if work.stop {
             return;
         }
+
         if work.requested > store.flushed_offset() || Instant::now() >= last + work.interval {
             store.flush_now();
             last = Instant::now();
         }
+
         if store.is_stopped() {
             return;
         }
@@ -276,10 +284,12 @@ fn run_files(threads: &Threads, store: &Weak<Store>) {
         if work.stop || store.is_stopped() {
             return;
         }
+
         if work.spare {
             store.create_spare();
         }
         store.seal_pending();
+
         if work.retention || Instant::now() >= retention_at {
             retention_at = Instant::now() + RETENTION_INTERVAL;
             store.enforce_retention(store.now_ms());

@@ -25,6 +25,7 @@ pub(crate) fn discard_torn_tail(
     last_time: i64,
 ) -> io::Result<()> {
     let [segment, later_segments @ ..] = segments else { return Ok(()) };
+
     // Usually a torn write, but unflushed data has no checksums to distinguish it from damage, so save a copy.
     let end = end_of_data(segments, scan.end)?;
     if end > scan.end {
@@ -32,8 +33,9 @@ pub(crate) fn discard_torn_tail(
         warn!(from = scan.end, to = end, dir = %dir.display(), "setting aside what follows the last intact record: {}", scan.reason);
         // A torn write leaves no bad sector, so what follows one may have been acknowledged.
         let kind = if scan.damaged.is_some() { Kind::Lost } else { Kind::Tail };
-        set_aside::copy(context.disk, &dir, segments, scan.end..end, (kind, last_time))?;
+        set_aside::copy(context.disk, &dir, segments, scan.end..end, kind, last_time)?;
     }
+
     // Newest first, so that a crash in between leaves no gap.
     for later in later_segments.iter().rev() {
         remove_segment(context, later)?;
@@ -54,6 +56,7 @@ fn end_of_data(segments: &[Arc<Segment>], from: u64) -> io::Result<u64> {
                 Err(e) if disk::is_bad_sector(&e) => bytes.fill(u8::MAX),
                 read => _ = read?,
             }
+
             if bytes != zeros[..bytes.len()] {
                 end = at + bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last as u64 + 1);
             }

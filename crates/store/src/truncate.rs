@@ -83,11 +83,13 @@ impl Store {
         let mut tail = self.tail.lock();
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
+
         self.check_alive(&tail).map_err(io::Error::other)?;
         let point = self.find_truncation_point(to, &tail)?;
         let undone = self.dropped.has_any_after(retained);
         let stop = |e: &io::Error| self.fail(format!("truncate the log to {to}: {e}"));
         let mut changed = Vec::new();
+
         if to < tail.write || undone {
             info!(from = tail.write, to, "truncating the log");
             self.shorten_index_file(&point)?;
@@ -97,10 +99,12 @@ impl Store {
                 self.dropped.remove_after(&*self.disk, retained).inspect_err(stop)?;
                 self.sync_dir(&self.config.dir)?;
             }
+
             // Point of no return: hide the removed range from new readers, and make current readers retry.
             self.set_end(|segments| segments.retain(|s| s.base <= point.segment.base), to);
             self.truncations.fetch_add(1, Ordering::AcqRel);
             *spare = None;
+
             // Only a scan finds the queue offsets at which a hole begins. With those of the records after it, its own
             // records would count as duplicates when they are replicated again.
             let removes_hole = self.has_hole_in(to..u64::MAX);
@@ -110,11 +114,13 @@ impl Store {
             } else {
                 self.truncate_and_recover(&point, &mut tail).inspect_err(stop)?
             };
+
             // Writes the checksum of the last block, which the next flush would do only after an append.
             // Earlier segments go first: a checksum claims that the whole log before it is durable.
             let unflushed = self.segments_of(&(self.flushed_offset().min(to.saturating_sub(1))..to));
             unflushed.iter().try_for_each(|segment| segment.sync_to(to)).inspect_err(stop)?;
         }
+
         // Do this last, or a crash would attribute the remaining records of a newer epoch to an older one.
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, to).inspect_err(stop)?;
         self.flushed.send_if_modified(|flushed| {
@@ -122,6 +128,7 @@ impl Store {
             *flushed = to.min(*flushed);
             is_less
         });
+
         drop((no_flush, spare, tail));
         self.apply_starts();
         self.notify_appended();
@@ -165,10 +172,12 @@ impl Store {
         let Some(i) = holds else {
             return Err(TruncateError::Outside { to, begin: self.begin(), end: tail.write });
         };
+
         let segment = segments[i].clone();
         if to == tail.write {
             return Ok(TruncationPoint { to, segment, last_time: tail.last_time });
         }
+
         let mut last_time = segments[..i].last().map_or(0, |s| s.last_store_time());
         if to > segment.base {
             // Scan from a nearby known record, to avoid reading the whole segment.
@@ -199,6 +208,7 @@ impl Store {
                 return self.sync_dir(&self.index_dir);
             }
         };
+
         let idle = |r: DirectoryRow| DirectoryRow { row: Row { first: r.row.first, ..Row::default() }, ..r };
         let rows = rows.into_iter().map(idle).collect();
         let mut content = Content { base, covers: base, rows, ..Content::default() };
@@ -212,9 +222,11 @@ impl Store {
         let mut changed = self.queues.sorted();
         changed.retain(|queue| queue.truncate(segment.base, *to, *last_time));
         tail.keys.truncate((to - segment.base) as u32);
+
         tail.reposition(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
         segment.set_last_store_time(*last_time);
         segment.reset_synced();
+
         // The file is briefly short during truncation. With the spare after it, recovery would find a gap.
         self.remove_segments_after(segment.base)?;
         torn::truncate(segment, *to)?;
@@ -229,6 +241,7 @@ impl Store {
         // without that room counts as complete.
         let size = point.segment.size.max(point.to - point.segment.base + BLANK_HEAD as u64);
         torn::truncate(&Segment::resized(&point.segment, size), point.to)?;
+
         let found = recover::recover(&context, &self.config, &self.dropped).map_err(io::Error::other)?;
         if found.end != point.to {
             return Err(io::Error::other(format!("the truncated log ends at {}", found.end)));
@@ -265,6 +278,7 @@ impl Store {
         found.damaged.iter().for_each(|blocks| self.record_damage(blocks));
         *self.pending_seals.lock() = found.unsealed.into();
         self.sealed.notify_all();
+
         tail.reposition(Tail::new(last, found.end, found.last_time, found.active_keys));
         self.set_end(|segments| *segments = found.segments.into(), found.end);
         Ok(changed)

@@ -60,6 +60,7 @@ impl UncleanShutdown {
                 Some(RunState { boot_id: String::new(), safe: false, unclean: true })
             }
         };
+
         Ok(UncleanShutdown {
             path,
             last: Mutex::new(last),

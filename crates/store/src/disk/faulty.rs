@@ -138,6 +138,7 @@ impl File for FaultyFile {
             self.inner.write_at(&bytes[..bytes.len() / 2], at)?;
             return Err(e);
         }
+
         let last = self.disk.state.lock().changes_left == Some(1);
         self.disk.change(None)?;
         if last {

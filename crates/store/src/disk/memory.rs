@@ -55,6 +55,7 @@ impl MemoryDisk {
     pub fn lose_power(&self, mut seed: u64) {
         let mut state = self.0.lock();
         state.locks.clear();
+
         let names: BTreeSet<PathBuf> =
             state.names.keys().chain(state.durable_names.keys()).cloned().collect();
         let mut surviving = BTreeMap::new();
@@ -67,6 +68,7 @@ impl MemoryDisk {
                 surviving.insert(name, file.clone());
             }
         }
+
         surviving.values().for_each(|file| file.lose_power(&mut seed));
         state.durable_names.clone_from(&surviving);
         state.names = surviving;
@@ -80,12 +82,14 @@ impl MemoryFile {
         if content.current.len() != surviving.len() && random(seed) {
             surviving.resize(content.current.len(), 0);
         }
+
         for at in (0..content.current.len().min(surviving.len())).step_by(PAGE) {
             let end = (at + PAGE).min(content.current.len()).min(surviving.len());
             if surviving[at..end] != content.current[at..end] && random(seed) {
                 surviving[at..end].copy_from_slice(&content.current[at..end]);
             }
         }
+
         content.current.clone_from(&surviving);
         content.durable = surviving;
     }
@@ -118,6 +122,7 @@ impl Disk for MemoryDisk {
                 file
             }
         };
+
         if create == Create::Fresh {
             file.0.lock().current.clear();
         }
@@ -187,6 +192,7 @@ impl Handle {
         if missing > 0 && state.used() + missing > state.capacity {
             return Err(io::ErrorKind::StorageFull.into());
         }
+
         let mut content = self.file.0.lock();
         if content.current.len() < len {
             content.current.resize(len, 0);

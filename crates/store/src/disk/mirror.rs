@@ -26,6 +26,7 @@ pub fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<(Vec<u8>, bool)>>
         let (crc, content) = copy.split_at_checked(8)?;
         (format!("{:08x}", crc32fast::hash(content)).as_bytes() == crc).then(|| content.to_vec())
     });
+
     let is_of_older_release =
         |own: &[u8]| !own.ends_with(b"\n") && serde_json::from_slice::<serde::de::IgnoredAny>(own).is_ok();
     Ok(match (read_all(disk, path)?, copy) {

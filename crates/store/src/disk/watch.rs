@@ -75,10 +75,12 @@ impl Observer {
             activity.generation.store(previous, Relaxed);
             self.generation_began = now;
         }
+
         let failures = activity.failures.load(Relaxed);
         if std::mem::replace(&mut self.failures, failures) != failures {
             self.failed_at = Some(now);
         }
+
         DiskHealth {
             stalled: now.saturating_duration_since(self.generation_began),
             failing: self.failed_at.is_some_and(|at| now < at + FAILURE_WINDOW),

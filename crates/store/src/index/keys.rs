@@ -113,12 +113,14 @@ fn sort(mut keys: Vec<KeyEntry>) -> Vec<KeyEntry> {
     for k in &keys {
         counts.iter_mut().zip(k.hash.to_le_bytes()).for_each(|(count, byte)| count[usize::from(byte)] += 1);
     }
+
     for (shift, mut next) in [0, 8, 16, 24].into_iter().zip(counts) {
         let byte = |k: &KeyEntry| (k.hash >> shift) as usize & 0xff;
         let mut begin = 0;
         for n in &mut next {
             begin += std::mem::replace(n, begin);
         }
+
         for k in &keys {
             other[next[byte(k)]] = *k;
             next[byte(k)] += 1;

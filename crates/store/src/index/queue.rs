@@ -132,37 +132,36 @@ impl Queue {
         let mut from = from;
         let mut left = max;
         while left > 0 {
-            let cold = {
-                let inner = self.inner.read();
-                let at = inner.parts.partition_point(|p| p.first + p.count as u64 <= from);
-                let Some(part) = inner.parts.get(at) else { return Ok(()) };
-                from = from.max(part.first);
-                let n = ((part.first + part.count as u64 - from) as usize).min(left);
-                match &part.body {
-                    Body::Active(active) => {
-                        active.copy(part.segment, part.first, from, n, out);
-                        (n, None)
-                    }
-                    Body::Sealed { file, at } => {
-                        (n, Some((file.clone(), at + (from - part.first) * ENTRY_LEN as u64)))
-                    }
+            let inner = self.inner.read();
+            let at = inner.parts.partition_point(|p| p.first + p.count as u64 <= from);
+            let Some(part) = inner.parts.get(at) else { return Ok(()) };
+            from = from.max(part.first);
+            let n = ((part.first + part.count as u64 - from) as usize).min(left);
+
+            match &part.body {
+                Body::Active(active) => active.copy(part.segment, part.first, from, n, out),
+                Body::Sealed { file, at } => {
+                    let file = file.clone();
+                    let at = at + (from - part.first) * ENTRY_LEN as u64;
+                    // The lock blocks appends, which must not wait for the disk.
+                    drop(inner);
+                    file.entries(at, from, n, wait, out)?;
                 }
-            };
-            if let (n, Some((file, at))) = &cold {
-                file.entries(*at, from, *n, wait, out)?;
             }
-            from += cold.0 as u64;
-            left -= cold.0;
+
+            from += n as u64;
+            left -= n;
         }
         Ok(())
     }
 
     /// Returns the queue offsets of the records that overlap a range of the log. May block on disk I/O.
     pub(crate) fn offsets_in(&self, range: &Range<u64>) -> Range<u64> {
-        let (first, end) = {
-            let inner = self.inner.read();
-            (inner.end_at(range.start), inner.end_at(range.end))
-        };
+        let inner = self.inner.read();
+        let first = inner.end_at(range.start);
+        let end = inner.end_at(range.end);
+        drop(inner);
+
         let mut next = Vec::new();
         let is_read = self.entries(end, 1, true, &mut next).is_ok();
         first..next.first().filter(|e| is_read && e.physical < range.end).map_or(end, |e| e.queue_offset + 1)
@@ -201,6 +200,7 @@ impl Queue {
         let mut inner = self.inner.write();
         inner.next = entry.queue_offset + 1;
         self.assigned.store(inner.next.max(self.assigned.load(Ordering::Relaxed)), Ordering::Relaxed);
+
         let relative = (entry.physical - segment) as u32;
         if let Some(part) = inner.parts.back_mut()
             && part.segment == segment
@@ -212,6 +212,7 @@ impl Queue {
             part.max_time = part.max_time.max(time);
             return false;
         }
+
         let mut active = ActiveEntries::default();
         active.push(relative, entry.size, entry.tags_code);
         let first = entry.queue_offset;
@@ -246,6 +247,7 @@ impl Queue {
     pub(crate) fn truncate(&self, segment: u64, to: u64, last_time: i64) -> bool {
         let mut inner = self.inner.write();
         let before = inner.next;
+
         while let Some(mut part) = inner.parts.pop_back_if(|part| part.segment == segment) {
             let Body::Active(active) = &mut part.body else {
                 unreachable!("the active segment is indexed in memory")
@@ -261,6 +263,7 @@ impl Queue {
                 break;
             }
         }
+
         self.assigned.store(inner.next, Ordering::Relaxed);
         inner.next != before
     }
@@ -291,11 +294,13 @@ impl Queue {
                 row.first
             );
         }
+
         inner.next = inner.next.max(row.first + row.count as u64);
         self.assigned.store(inner.next, Ordering::Relaxed);
         if row.count == 0 {
             return;
         }
+
         let body = match active {
             None => Body::Sealed { file: file.clone(), at: row.at },
             Some(entries) => {
@@ -306,10 +311,7 @@ impl Queue {
                 Body::Active(active)
             }
         };
-        let first = row.first;
-        let count = row.count;
-        let min_time = row.min_time;
-        let max_time = row.max_time;
+        let Row { first, count, min_time, max_time, .. } = *row;
         inner.parts.push_back(Part { segment, first, count, min_time, max_time, body });
     }
 
@@ -341,6 +343,7 @@ impl Queue {
                 },
             });
         }
+
         // Offsets may be missing before a later part. A truncation that removes that part must leave no gap.
         let next = || match (
             parts.start.checked_sub(1).and_then(|at| inner.parts.get(at)),
@@ -360,11 +363,9 @@ impl Queue {
         if parts.is_empty() {
             return;
         }
+
         let body = Body::Sealed { file: file.clone(), at: row.at };
-        let first = row.first;
-        let count = row.count;
-        let min_time = row.min_time;
-        let max_time = row.max_time;
+        let Row { first, count, min_time, max_time, .. } = *row;
         inner.parts.replace(parts, Part { segment, first, count, min_time, max_time, body });
     }
 

@@ -58,6 +58,7 @@ pub(crate) fn index_record(
     {
         return Indexed::None;
     }
+
     let reserved = properties::reserved(record.properties);
     let mut indexed = Indexed::None;
     // A prepared message can be found by key, but must not be visible to consumers yet.
@@ -69,6 +70,7 @@ pub(crate) fn index_record(
             let topic = queue.topic.clone();
             return Indexed::DuplicateOffset(DuplicateOffset { topic, queue: queue.id, queue_offset, next });
         }
+
         let tags_code = match record.topic {
             protocol::names::TIMER_TOPIC => protocol::timer::index_code(record.properties),
             _ => properties::tags_code(reserved.tags),
@@ -77,6 +79,7 @@ pub(crate) fn index_record(
         queue.push(segment.base, &entry, record.store_timestamp);
         indexed = Indexed::Entry(queue, tags_code);
     }
+
     let relative = (physical - segment.base) as u32;
     let hashes = keys::of_record(reserved.uniq_key, reserved.keys).map(|k| keys::hash(record.topic, k));
     hashes.for_each(|hash| active.push_all(&[KeyEntry { hash, relative }]));

@@ -130,7 +130,7 @@ fn write_all(
     dir: &Path,
     file: Arc<dyn File>,
     content: &mut Content,
-    mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
+    entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
 ) -> io::Result<Arc<IndexFile>> {
     let topics = content.rows.iter().map(|r| &r.topic).chain(&content.omitted_topics);
     let directory_len: usize = topics.map(|topic| 2 + topic.len() + 4 + 8 + 4 + 8 + 8 + 8).sum();
@@ -141,6 +141,7 @@ fn write_all(
         at += r.row.count as u64 * ENTRY_LEN as u64;
     }
     let keys_at = at;
+
     let mut directory = Vec::with_capacity(directory_len);
     content.rows.iter().for_each(|r| encode_row(r, &mut directory));
     for topic in content.omitted_topics.iter().cloned() {
@@ -150,44 +151,25 @@ fn write_all(
         );
     }
     let header = header(content, directory_len as u64, entries_at, &directory);
+
     let seed = seed_of(&header);
     let checksums_path = checksums::index_path(dir, content.base);
     // Unlink instead of overwriting, so that readers of the previous index file keep its checksums. Otherwise only a
     // 16-bit check would distinguish the new entries from the old.
     let _ = disk.remove(&checksums_path);
     let checksums = Checksums::open(disk, &checksums_path, seed, Create::Fresh)?;
+
     let mut sink =
         Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK_BUFFER_BYTES) };
     sink.put(&header)?;
     sink.put(&directory)?;
-    let mut part = Vec::new();
-    for (i, r) in content.rows.iter().enumerate() {
-        let mut from = r.row.first;
-        let end = r.row.first + r.row.count as u64;
-        while from < end {
-            part.clear();
-            entries(i, from, CHUNK.min((end - from) as usize), &mut part)?;
-            if part.first().is_none_or(|e| e.queue_offset != from) {
-                return Err(io::Error::other(format!(
-                    "{}/{} has no entry {from} to be sealed",
-                    r.topic, r.queue
-                )));
-            }
-            for e in &part {
-                let mut entry = [0; ENTRY_LEN];
-                entry[..8].copy_from_slice(&e.physical.to_be_bytes());
-                entry[8..12].copy_from_slice(&e.size.to_be_bytes());
-                entry[12..].copy_from_slice(&e.tags_code.to_be_bytes());
-                sink.put(&entry)?;
-            }
-            from += part.len() as u64;
-        }
-    }
+    write_entries(&mut sink, &content.rows, entries)?;
     for k in &content.keys {
         sink.put(&(u64::from(k.hash) << 32 | u64::from(k.relative)).to_be_bytes())?;
     }
     sink.flush()?;
     checksums.store_after(|| file.sync())?;
+
     Ok(Arc::new(IndexFile {
         file,
         checksums,
@@ -202,6 +184,38 @@ fn write_all(
     }))
 }
 
+fn write_entries(
+    sink: &mut Sink<'_>,
+    rows: &[DirectoryRow],
+    mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut part = Vec::new();
+    for (i, r) in rows.iter().enumerate() {
+        let mut from = r.row.first;
+        let end = r.row.first + r.row.count as u64;
+        while from < end {
+            part.clear();
+            entries(i, from, CHUNK.min((end - from) as usize), &mut part)?;
+            if part.first().is_none_or(|e| e.queue_offset != from) {
+                return Err(io::Error::other(format!(
+                    "{}/{} has no entry {from} to be sealed",
+                    r.topic, r.queue
+                )));
+            }
+
+            for e in &part {
+                let mut entry = [0; ENTRY_LEN];
+                entry[..8].copy_from_slice(&e.physical.to_be_bytes());
+                entry[8..12].copy_from_slice(&e.size.to_be_bytes());
+                entry[12..].copy_from_slice(&e.tags_code.to_be_bytes());
+                sink.put(&entry)?;
+            }
+            from += part.len() as u64;
+        }
+    }
+    Ok(())
+}
+
 fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) -> Vec<u8> {
     let mut h = Vec::with_capacity(HEADER_LEN);
     h.extend_from_slice(&MAGIC.to_be_bytes());
@@ -214,6 +228,7 @@ fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) ->
     h.extend_from_slice(&directory_len.to_be_bytes());
     h.extend_from_slice(&entries_at.to_be_bytes());
     h.extend_from_slice(&crc32fast::hash(directory).to_be_bytes());
+
     let crc = crc32fast::hash(&h);
     h.extend_from_slice(&crc.to_be_bytes());
     h
@@ -263,6 +278,7 @@ impl IndexFile {
     pub fn open(disk: &dyn Disk, dir: &Path, base: u64) -> Result<Option<Opened>, IndexError> {
         let Some(file) = if_exists(disk.open(&path(dir, base), Create::No))? else { return Ok(None) };
         let len = file.len()?;
+
         let mut head = [0; HEADER_LEN];
         if file.read_at(&mut head, 0)? < HEADER_LEN {
             return Err(IndexError::Damaged("shorter than its header"));
@@ -274,6 +290,7 @@ impl IndexFile {
         if crc32fast::hash(&head[..HEADER_LEN - 4]).to_be_bytes() != head[HEADER_LEN - 4..] {
             return Err(IndexError::Damaged("header checksum"));
         }
+
         let missing = || IndexError::Damaged("header");
         let stated_base = h.u64().ok_or_else(missing)?;
         let covers = h.u64().ok_or_else(missing)?;
@@ -283,6 +300,7 @@ impl IndexFile {
         let directory_len = h.u64().ok_or_else(missing)?;
         let entries_at = h.u64().ok_or_else(missing)?;
         let directory_crc = h.u32().ok_or_else(missing)?;
+
         if stated_base != base || covers < base {
             return Err(IndexError::Damaged("not of this segment"));
         }
@@ -292,17 +310,20 @@ impl IndexFile {
         {
             return Err(IndexError::Damaged("length of the directory"));
         }
+
         let mut directory = vec![0; directory_len as usize];
         file.read_at(&mut directory, HEADER_LEN as u64)?;
         if crc32fast::hash(&directory) != directory_crc {
             return Err(IndexError::Damaged("directory checksum"));
         }
+
         let mut rows = decode_rows(&directory, rows, entries_at).ok_or(IndexError::Damaged("directory"))?;
         let entries: u64 = rows.iter().map(|r| r.row.count as u64 * ENTRY_LEN as u64).sum();
         let keys_at = entries_at + entries;
         if keys_at + keys as u64 * KEY_LEN as u64 != len {
             return Err(IndexError::Damaged("length"));
         }
+
         let omitted_topics = rows.extract_if(.., |r| r.queue == OMITTED_TOPIC).map(|r| r.topic).collect();
         let seed = seed_of(&head);
         let is_damaged = AtomicBool::new(false);
@@ -336,6 +357,7 @@ impl IndexFile {
         if at >= end || self.read(at, (end - at) as usize, true).is_err() {
             return 0;
         }
+
         let checksums =
             Checksums::open(disk, &checksums::index_path(dir, self.base), self.seed, Create::IfMissing);
         match checksums.and_then(|sums| {
@@ -344,6 +366,7 @@ impl IndexFile {
             Ok(span) => _ = self.is_damaged.fetch_or(!span.damaged.is_empty(), Ordering::Relaxed),
             Err(e) => tracing::warn!(base = self.base, "write the checksums of an index file: {e}"),
         }
+
         eviction.after_read(&*self.file, end);
         end - at
     }
@@ -359,6 +382,7 @@ impl IndexFile {
                 format!("the index file of segment {:020} is damaged and is being rebuilt; retry", self.base);
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
+
         bytes.truncate(span.skip + len);
         bytes.drain(..span.skip);
         Ok(bytes)
@@ -384,6 +408,7 @@ impl IndexFile {
         let is_before =
             |index| io::Result::Ok(self.read_keys(index as usize, 1)?.iter().any(|key| key.hash < hash));
         let mut low = partition_point(0, self.keys.into(), is_before)? as usize;
+
         let mut found = Vec::new();
         while low < self.keys as usize {
             let some = self.read_keys(low, 64.min(self.keys as usize - low))?;
@@ -440,12 +465,14 @@ fn decode_rows(bytes: &[u8], n: u32, entries_at: u64) -> Option<Vec<DirectoryRow
             max_time: f.u64()? as i64,
             at: f.u64()?,
         };
+
         if row.at != at || row.first.checked_add(row.count as u64).is_none() {
             return None;
         }
         at = at.checked_add(row.count as u64 * ENTRY_LEN as u64)?;
         rows.push(DirectoryRow { topic, queue, row });
     }
+
     f.0.is_empty().then_some(rows)
 }
 

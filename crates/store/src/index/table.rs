@@ -35,12 +35,14 @@ impl QueueTable {
         if let Some(queue) = self.get(topic, id) {
             return queue;
         }
+
         let mut topics = self.topics.write();
         let name = topics.get_key_value(topic).map_or_else(|| Arc::from(topic), |(k, _)| k.clone());
         let queues = topics.entry(name.clone()).or_default();
         if queues.len() <= id as usize {
             queues.resize(id as usize + 1, None);
         }
+
         let uid = || self.next_uid.fetch_add(1, Ordering::Relaxed);
         let new = || Arc::new(Queue::new(name, id, uid(), self.confirmed.clone()));
         queues[id as usize].get_or_insert_with(new).clone()

@@ -54,6 +54,7 @@ impl BlockCache {
         let rest = rest.unwrap_or_default();
         let len = rest.len().min((range.end - range.start) as usize);
         out.extend_from_slice(&rest[..len]);
+
         block.unserved = block.unserved.map(|unserved| unserved.saturating_sub(len));
         if len > 0 && block.unserved == Some(0) {
             let mut spares = self.spares.lock();
@@ -99,23 +100,27 @@ impl Store {
         let slot = &slots[number as usize % slots.len()];
         // Load before the segment lookup, so that a block read during a truncation is invalid afterwards.
         let truncations = self.truncations.load(Ordering::Acquire);
+
         let mut block = slot.lock();
         if block.truncations == truncations
             && let copied @ 1.. = self.blocks.consume(&mut block, range, out)
         {
             return Ok(copied);
         }
+
         // A block that is needed again after its release has several readers.
         let is_shared = block.unserved == Some(0) && block.at / block_bytes == number;
         let mut data = spares.lock().pop().unwrap_or_else(|| std::mem::take(&mut block.data));
         // Release the slot, so that other readers do not wait for this disk read.
         drop(block);
+
         let segment = self.segment_of(range.start)?;
         let at = (number * block_bytes).max(segment.base);
         let end = ((number + 1) * block_bytes).min(segment.end()).min(self.written());
         if end <= range.start {
             return Err(ReadError::Outside { at: range.start, begin: self.begin(), end });
         }
+
         data.clear();
         match self.read_segment(&segment, at, (end - at) as usize, wait, &mut data) {
             // The damage may be in another record of the block, so read only this one.
@@ -125,6 +130,7 @@ impl Store {
             }
             read => read?,
         }
+
         let mut block = Block { at, truncations, unserved: (!is_shared).then_some(data.len()), data };
         let copied = self.blocks.consume(&mut block, range, out);
         *slot.lock() = block;

@@ -44,6 +44,7 @@ impl TailCache {
             last.data.extend_from_slice(run);
             return;
         }
+
         let size = CHUNK_BYTES.max(run.len());
         let mut data = self.evict(budget, size);
         data.clear();
@@ -61,11 +62,13 @@ impl TailCache {
             run.clear();
             return run;
         }
+
         let size = run.capacity();
         let mut reuse = self.evict(self.budget, size);
         reuse.clear();
         // Match the size of the taken buffer, so that the next batch need not grow it.
         reuse.reserve_exact(size);
+
         self.bytes += size;
         self.chunks.push_back(Chunk { base: at, data: run });
         reuse

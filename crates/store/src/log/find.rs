@@ -21,6 +21,7 @@ impl Store {
     ) -> Result<Vec<Vec<u8>>, ReadError> {
         let hash = keys::hash(topic, key);
         let all: Vec<(u64, Keys)> = self.keys.read().iter().rev().map(|(b, k)| (*b, k.clone())).collect();
+
         let mut found = Vec::new();
         for (base, keys) in all {
             let mut positions = keys.find(hash).map_err(|source| ReadError::Io { at: base, source })?;
@@ -30,6 +31,7 @@ impl Store {
                 if found.len() >= max {
                     return Ok(found);
                 }
+
                 let physical = base + *relative as u64;
                 if self.dropped.covers(topic, physical) {
                     continue;
@@ -39,6 +41,7 @@ impl Store {
                     Err(ReadError::Outside { .. }) => continue,
                     Err(e) => return Err(e),
                 };
+
                 if let message::Decoded::Record(r) = message::decode(&record, record.len())
                     && r.topic == topic
                     && times.contains(&r.store_timestamp)
@@ -73,6 +76,7 @@ impl Store {
     pub fn records_from(&self, from: u64, each: &mut dyn FnMut(&Record<'_>)) -> io::Result<()> {
         let end = self.written();
         let segments: Vec<_> = self.segments.read().iter().filter(|s| s.end() > from).cloned().collect();
+
         for segment in segments.iter().take_while(|s| s.base < end) {
             let mut next = from.max(segment.base);
             let reached = self.read_repaired(true, || {
@@ -95,6 +99,7 @@ impl Store {
                 ReadError::Io { source, .. } => source,
                 e => io::Error::new(io::ErrorKind::InvalidData, e),
             })?;
+
             // The log may have been truncated meanwhile.
             if !reached.is_full && reached.end < end.min(self.written()) {
                 let why = format!("read the log at {}: {}", reached.end, reached.reason);

@@ -40,6 +40,7 @@ impl Store {
         if from >= target || self.is_stopped() {
             return;
         }
+
         self.awaited_flushes.on_flush();
         for segment in self.segments_of(&(from..target)) {
             if let Err(e) = segment.sync_to(target) {

@@ -90,6 +90,7 @@ impl Store {
             return Err(AppendLogError::Misplaced { at, end: tail.write });
         }
         let runs = split_by_segment(at, bytes, tail.segment.end(), self.config.segment_bytes)?;
+
         let _guard = AbortOnPanic;
         for run in runs {
             if !run.records.is_empty() {
@@ -111,6 +112,7 @@ impl Store {
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<(), AppendError> {
         tail.erase_dirty()?;
+
         let begin = tail.write;
         let segment = tail.segment.clone();
         let end = begin + bytes.len() as u64;
@@ -119,6 +121,7 @@ impl Store {
         self.cache.write().append_replicated(begin, bytes);
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(end, Ordering::Release);
+
         let mut repeated = (0, None);
         visible.reserve(records.len());
         for record in records {
@@ -139,6 +142,7 @@ impl Store {
             segment.record_store_time(record.store_timestamp);
             tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
+
         if let (n, Some(last)) = repeated {
             // Log once per batch: a master with wrong queue offsets would otherwise flood the log output.
             warn!("{n} records not indexed, the last: {last}");
@@ -168,6 +172,7 @@ fn split_by_segment(
     let mut records = Vec::new();
     let mut begin = 0;
     let mut used = 0;
+
     while used < bytes.len() {
         let offset = at + used as u64;
         let size_mismatch = AppendLogError::SegmentSize { at: offset, local_size: segment_bytes };
@@ -197,6 +202,7 @@ fn split_by_segment(
             Item::Invalid(why) => return Err(AppendLogError::Malformed { at: offset, why }),
         }
     }
+
     if begin < used {
         runs.push(Run { bytes: begin..used, records, blank: None });
     }

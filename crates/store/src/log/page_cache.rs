@@ -75,10 +75,12 @@ impl Recycler {
     fn decide(&mut self, sample: Sample, keep: u64) -> Range<u64> {
         let elapsed = sample.now - std::mem::replace(&mut self.last_sample, sample.now);
         let last_end = std::mem::replace(&mut self.last_end, sample.end);
+
         let expensive = EXPENSIVE_PER_MIB.mul_f64(sample.new_bytes as f64 / MIB as f64);
         if sample.new_time > expensive.max(elapsed / MIN_TIME_SHARE_DIVISOR) {
             self.until = sample.end + RECYCLE_SPAN_BYTES;
         }
+
         if keep == 0 || sample.is_read || sample.end >= self.until {
             return 0..0;
         }
@@ -101,6 +103,7 @@ impl Store {
     pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
         let end = self.written();
         let range = recycler.take_due(end);
+
         // A truncation or a reset can move the end backwards.
         if end.abs_diff(recycler.last_end) >= SAMPLE_BYTES {
             let sample = Sample {
@@ -112,6 +115,7 @@ impl Store {
             };
             recycler.pending = recycler.decide(sample, self.config.page_cache_keep_bytes);
         }
+
         self.for_each_part(&range, |file, at, len| file.evict(at, len));
     }
 }

@@ -56,6 +56,7 @@ impl Store {
         let Tail { segment, prewritten, write, .. } = tail;
         let at = *write - segment.base;
         let end = *write - segment.base + records.len() as u64;
+
         let written = if prewritten.folio == 0 || segment.base + end <= prewritten.to {
             segment.file.write_at(records, at)
         } else {
@@ -68,6 +69,7 @@ impl Store {
             tail.dirty_end = tail.dirty_end.max(tail.write + records.len() as u64);
             return Err(write_error(tail.write, e));
         }
+
         tail.segment.checksums.append(records);
         self.prewrite_stride(tail, at, end);
         Ok(())
@@ -81,12 +83,14 @@ impl Store {
         if stride == 0 || before / stride == end / stride {
             return;
         }
+
         let flushes = self.awaited_flushes.count.swap(0, Ordering::Relaxed);
         let folio = decide_folio(stride, flushes);
         tail.prewritten.folio = folio;
         if flushes * SMALL_FLUSH < stride {
             return;
         }
+
         let mut at = end.max(tail.prewritten.to.saturating_sub(segment.base));
         let stride_end = (end + 1).next_multiple_of(stride).min(segment.size);
         while at < stride_end {

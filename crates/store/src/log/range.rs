@@ -35,11 +35,13 @@ impl Store {
         let Some((segment, end)) = self.range_at(at)? else {
             return Ok(LogRead { bytes: 0, from_memory: true });
         };
+
         let wanted = (end - at).min(max as u64) as usize;
         let bytes = self.copy_cached(at, wanted, out);
         if bytes > 0 {
             return Ok(LogRead { bytes, from_memory: true });
         }
+
         self.page_use.on_read();
         let bytes = match self.read_segment(&segment, at, wanted, wait, out) {
             // The data before the damage can still be replicated.

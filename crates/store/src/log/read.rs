@@ -52,6 +52,7 @@ impl Store {
             Err(ReadError::Damaged { range }) => range,
             other => return other.map(|()| entries.len()),
         };
+
         // Reading the range again would wait for its repair again.
         let is_outside = |e: &Entry| e.physical >= range.end || e.physical + u64::from(e.size) <= range.start;
         match entries
@@ -84,6 +85,7 @@ impl Store {
         let mut rest = self.read_cached(entries, out)?;
         let by_blocks = self.blocks.is_worthwhile(rest);
         let mut span = Vec::new();
+
         while let [first, others @ ..] = rest {
             self.page_use.on_read();
             if by_blocks {
@@ -123,6 +125,7 @@ impl Store {
         let [first, ..] = rest else { return Ok(rest) };
         let gap = if wait { MERGE_GAP } else { MERGE_GAP_CACHED };
         let segment = self.segment_of(first.physical)?;
+
         let mut end = first.physical + first.size as u64;
         let near = |e: &&Entry, end: &mut u64| {
             let e_end = e.physical.saturating_add(e.size as u64);
@@ -136,11 +139,13 @@ impl Store {
             ok
         };
         let n = 1 + rest[1..].iter().take_while(|e| near(e, &mut end)).count();
+
         if n == 1 {
             let begin = out.len();
             self.read_file(first.physical, first.size as usize, wait, out)?;
             return check_entry(first, &out[begin..]).map(|()| &rest[1..]);
         }
+
         span.clear();
         self.read_file(first.physical, (end - first.physical) as usize, wait, span)?;
         for e in &rest[..n] {
@@ -207,6 +212,7 @@ impl Store {
             Err(e) if e.kind() == io::ErrorKind::WouldBlock && !wait => ReadError::WouldBlock,
             Err(source) => ReadError::Io { at, source },
         };
+
         out.truncate(begin);
         Err(error)
     }
@@ -230,11 +236,13 @@ impl Store {
         if end - at < message::MIN_RECORD as u64 {
             return Err(bad("no record begins here"));
         }
+
         self.read_file(at, 4, true, &mut bytes)?;
         let size = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]) as u64;
         if size < message::MIN_RECORD as u64 || size > end - at {
             return Err(bad("no record begins here"));
         }
+
         bytes.clear();
         self.read_file(at, size as usize, true, &mut bytes)?;
         match message::decode(&bytes, bytes.len()) {
@@ -282,6 +290,7 @@ impl Store {
     pub fn offset_at_or_after(&self, queue: &Queue, ms: i64) -> Result<u64, ReadError> {
         let (mut from, next) = queue.bounds();
         let now_ms = self.now_ms();
+
         let mut one = Vec::with_capacity(1);
         let mut intact_time_at = |offset: u64| {
             one.clear();
@@ -290,12 +299,14 @@ impl Store {
                 .map_err(|source| ReadError::Io { at: offset, source })?;
             one.first().map_or(Ok(Some(i64::MAX)), |entry| self.intact_store_time(entry))
         };
+
         // A damaged record counts as stored with the next intact one, so the result is never too late.
         let mut time_at = |mut offset: u64| -> Result<i64, ReadError> {
             loop {
                 if let Some(time) = intact_time_at(offset)? {
                     return Ok(time);
                 }
+
                 let mut step = 1;
                 while offset + step < queue.next() && intact_time_at(offset + step)?.is_none() {
                     step *= 2;
@@ -305,21 +316,25 @@ impl Store {
                     partition_point(offset + 1, end, |at| intact_time_at(at).map(|time| time.is_none()))?;
             }
         };
+
         while let Some((low, high)) = queue.time_range(from, ms) {
             let found = partition_point(low, high, |at| time_at(at).map(|time| time < ms))?;
             if found == high {
                 from = high;
                 continue;
             }
+
             // Doubling steps find the end of a run of future times. The run is skipped if an earlier time follows it.
             let mut past = found;
             let mut step = 1;
             while past < next && is_future(time_at(past)?, now_ms) {
-                (past, step) = (if past + 1 == next { next } else { (past + step).min(next - 1) }, step * 2);
+                past = if past + 1 == next { next } else { (past + step).min(next - 1) };
+                step *= 2;
             }
             if past == found || past >= next {
                 return Ok(found.min(next));
             }
+
             let after = partition_point(found, past, |at| time_at(at).map(|time| is_future(time, now_ms)))?;
             if time_at(after)? >= ms {
                 return Ok(found);

@@ -18,10 +18,12 @@ impl Store {
         if record + BLANK_HEAD > self.config.segment_bytes as usize {
             return Err(AppendError::TooLarge(record));
         }
+
         let left = tail.segment.end() - tail.write;
         if left < BLANK_HEAD as u64 {
             return self.finish_segment(tail, &[]);
         }
+
         let mut blank = [0; BLANK_HEAD];
         blank[..4].copy_from_slice(&(left as u32).to_be_bytes());
         blank[4..].copy_from_slice(&MAGIC_BLANK.to_be_bytes());
@@ -33,6 +35,7 @@ impl Store {
         tail.erase_dirty()?;
         let base = tail.segment.end();
         let next = self.next_segment(base).map_err(|e| write_error(base, e))?;
+
         if let Err(e) = tail.segment.file.write_at(blank, tail.write - tail.segment.base) {
             tail.dirty_end = tail.write + blank.len() as u64;
             return Err(write_error(tail.write, e));
@@ -41,6 +44,7 @@ impl Store {
         for at in (tail.write + blank.len() as u64..base).step_by(ZEROS.len()) {
             tail.segment.checksums.append(&ZEROS[..ZEROS.len().min((base - at) as usize)]);
         }
+
         let keys = std::mem::take(&mut tail.keys);
         let complete = std::mem::replace(&mut tail.segment, next.clone());
         tail.write = base;
@@ -52,6 +56,7 @@ impl Store {
         // Clear the spare last, so that a holder of `spare` always sees the file as the spare or in `segments`; see
         // `create_spare_at`.
         self.spare.lock().take();
+
         self.written.store(base, Ordering::Release);
         self.threads.request_seal();
         Ok(())
@@ -80,6 +85,7 @@ impl Store {
         if !is_next || self.is_stopped() || spare.as_ref().is_some_and(|s| s.base == base) {
             return;
         }
+
         match self.create_segment(base) {
             Ok(segment) => *spare = Some(segment),
             Err(e) => warn!("next segment {base:020} not preallocated: {e}"),

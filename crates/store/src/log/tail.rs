@@ -2,6 +2,7 @@
 //! thread under a short lock. Once `append` returns, the records survive a process kill.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -83,6 +84,7 @@ impl Batch {
         let start = self.bytes.len();
         record.encode(&mut self.bytes);
         keys.for_each(|hash| self.keys.push(KeyEntry { hash, relative: 0 }));
+
         let len = self.bytes.len() - start;
         let keys_end = self.keys.len();
         self.items.push(BatchItem { queue, start, len, tags_code, keys_end, stored: None });
@@ -224,6 +226,7 @@ impl Store {
         if batch.role_generation != self.role_generation() {
             return Err(AppendError::RoleChanged);
         }
+
         let _guard = AbortOnPanic;
         let time = next_store_time(tail.last_time, now_ms);
         let mut done = 0;
@@ -235,7 +238,7 @@ impl Store {
             match tail.count_fitting(&batch.items[done..]) {
                 0 => self.roll(tail, batch.items[done].len)?,
                 n => {
-                    self.write_run(tail, batch, done, done + n, time)?;
+                    self.write_run(tail, batch, done..done + n, time)?;
                     done += n;
                 }
             }
@@ -247,11 +250,12 @@ impl Store {
         &self,
         tail: &mut Tail,
         batch: &mut Batch,
-        from: usize,
-        to: usize,
+        items: Range<usize>,
         time: i64,
     ) -> Result<(), AppendError> {
+        let Range { start: from, end: to } = items;
         tail.erase_dirty()?;
+
         let begin = tail.write;
         let segment = tail.segment.clone();
         let mut at = begin;
@@ -266,6 +270,7 @@ impl Store {
             item.stored = Some(Stored { queue_offset, physical: at, size: item.len as u32 });
             at += item.len as u64;
         }
+
         let run = &batch.bytes[batch.items[from].start..batch.items[to - 1].start + batch.items[to - 1].len];
         if let Err(e) = self.write_at_tail(tail, run) {
             for item in &mut batch.items[from..to] {
@@ -274,6 +279,7 @@ impl Store {
             }
             return Err(e);
         }
+
         if from == 0 && to == batch.items.len() {
             // The batch no longer needs the encoded bytes, so move its buffer into the cache.
             let bytes = std::mem::take(&mut batch.bytes);
@@ -283,6 +289,7 @@ impl Store {
         }
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(at, Ordering::Release);
+
         let keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
         let mut key = keys_from;
         for item in &batch.items[from..to] {
@@ -300,11 +307,13 @@ impl Store {
             key = item.keys_end;
         }
         tail.keys.push_all(&batch.keys[keys_from..key]);
+
         if let Some(unconfirmed) = &mut tail.unconfirmed {
             for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
                 unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
             }
         }
+
         segment.record_store_time(time);
         tail.last_time = time;
         self.advance_tail(tail, at);

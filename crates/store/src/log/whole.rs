@@ -35,6 +35,7 @@ pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<WholePrefix, Inv
         if rest.is_empty() {
             return Ok(WholePrefix { len, next: None });
         }
+
         // Size and magic only: the append decodes all of it.
         let size = match message::decode(&rest[..rest.len().min(BLANK_HEAD)], max_record) {
             Decoded::Record(r) => r.total_size,
@@ -45,6 +46,7 @@ pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<WholePrefix, Inv
             Decoded::NeedMore(wanted) => wanted,
             Decoded::Malformed(why) => return Err(InvalidRecord { at: len, why }),
         };
+
         if size > rest.len() {
             return Ok(WholePrefix { len, next: Some(size) });
         }
