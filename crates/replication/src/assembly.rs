@@ -63,6 +63,7 @@ impl Assembler {
     fn on_head(&mut self, head: FrameHeader) -> Result<(), FollowError> {
         self.confirmed = self.head[HEADER_LEN..].first_chunk().map(|at| u64::from_be_bytes(*at));
         self.head.clear();
+
         if self.accepts_any_offset && head.size > 0 {
             self.accepts_any_offset = false;
             self.next = head.offset;
@@ -70,6 +71,7 @@ impl Assembler {
         if head.offset != self.next && !self.accepts_any_offset {
             return Err(FollowError::Misplaced { frame: head.offset, size: head.size, end: self.next });
         }
+
         self.master_end = self.master_end.max(head.offset + head.size as u64);
         self.body_left = head.size;
         Ok(())
@@ -84,6 +86,7 @@ impl Assembler {
         if self.bytes.len() < self.min_len.max(1) {
             return Ok(None);
         }
+
         let at = self.next - self.bytes.len() as u64;
         let whole =
             whole_records(&self.bytes, self.max_record).map_err(|InvalidRecord { at: inside, why }| {

@@ -72,15 +72,18 @@ impl Confirmer {
     pub fn with<T>(&self, act: impl FnOnce(&mut SyncSet, Instant) -> T) -> Option<T> {
         let mut active = self.active.lock();
         let active = active.as_mut()?;
+
         let written = self.store.written();
         let flushed_acks = self.flushed_acks.load(Ordering::SeqCst);
         let stored = if flushed_acks { self.store.flushed_offset() } else { written };
+
         // Read the clock after the offsets, so that data confirmed under a lease was written before the lease expired.
         let now = now();
         let result = act(&mut active.set, now);
         if active.set.needs_lease() && self.clocks.lock().advance(Clocks::read()) {
             active.set.on_resumed(crate::clock::now());
         }
+
         let confirmed = active.set.confirm(LocalOffsets { written, stored }, now);
         if confirmed > active.confirmed {
             active.confirmed = confirmed;

@@ -128,6 +128,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             let hello = self.read_hello(&mut stop).await?.filter(|hello| Some(hello.epoch) == epoch);
             self.hello = Some(hello.ok_or(DisconnectReason::OtherEpoch)?);
         }
+
         let timer = sleep_until(self.next_deadline().into());
         tokio::pin!(timer);
         loop {
@@ -135,6 +136,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             let appended = master.store.appended().notified();
             self.refresh_confirmed();
             self.fill()?;
+
             match self.next_event(appended, timer.as_mut(), &mut stop).await {
                 Event::Stop => return Err(DisconnectReason::Stopping),
                 Event::Read(n) => self.on_read(n?)?,
@@ -146,6 +148,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
                     if now() >= self.last_report + idle_timeout {
                         return Err(DisconnectReason::TimedOut(idle_timeout));
                     }
+
                     let stall_timeout =
                         master.confirmer().and_then(|c| c.with(|set, now| set.stall_timeout(now))?);
                     if let Some(stall_timeout) =
@@ -153,6 +156,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
                     {
                         return Err(DisconnectReason::TimedOutWhileStalled(stall_timeout));
                     }
+
                     self.refresh_confirmed();
                     self.heartbeat_if_due();
                     // Reset only here, not on every frame. Waking up too early is harmless.
@@ -195,6 +199,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         };
         let idle = self.next.is_some() && self.out.is_empty();
         let out = self.out.unwritten();
+
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => Event::Stop,
@@ -213,6 +218,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         if n == 0 {
             return Err(DisconnectReason::Closed);
         }
+
         self.reports_len += n;
         match wire::decode_last_report(&self.reports[..self.reports_len]) {
             Decoded::NeedMore => Ok(()),
@@ -248,6 +254,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         if start < begin {
             return Err(DisconnectReason::Removed { report, begin });
         }
+
         info!(follower = %self.addr, report, begin, written, "slave connected");
         self.next = Some(start);
         self.master.on_connect(self.id, self.addr, self.hello, start);
@@ -268,6 +275,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         if next == written {
             return Ok(());
         }
+
         let max = self.master.config.max_transfer_bytes;
         let read = self.out.fill(next, |out| match store.read_log(next, max, false, out) {
             // Do not block the other tasks of this worker thread on disk I/O.
@@ -280,8 +288,10 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             ReadError::Outside { .. } => DisconnectReason::RemovedWhileSending(e),
             _ => DisconnectReason::Unreadable(e),
         })?;
+
         let end = next + read.bytes as u64;
         self.next = Some(end);
+
         // End-of-segment blanks are never cached, even for a slave that is caught up, so throttle only from the second
         // consecutive disk read.
         let behind = std::mem::replace(&mut self.from_disk, !read.from_memory);
@@ -289,6 +299,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             self.catch_up.mark_unchanged();
             self.out.throttled_until = self.master.reserve(read.bytes);
         }
+
         let sent = Sent { end, bytes: read.bytes, from_memory: read.from_memory };
         self.master.on_sent(self.id, sent, written);
         Ok(())

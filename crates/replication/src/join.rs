@@ -46,6 +46,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.empty {
         return Join::Continue;
     }
+
     let own_range = format!("{} to {}", own.begin, own.end);
     let master_range = format!("{} to {}", master.begin, master.end);
     if own.end > master.end {
@@ -56,6 +57,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
             ),
         };
     }
+
     if own.end < master.begin {
         return Join::Reset {
             why: format!(
@@ -64,6 +66,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
             ),
         };
     }
+
     if own.tail_matches == Some(false) {
         return Join::Reject {
             why: format!(
@@ -71,6 +74,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
             ),
         };
     }
+
     Join::Continue
 }
 

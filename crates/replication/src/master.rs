@@ -156,6 +156,7 @@ impl Master {
                 accepted = listener.accept() => accepted,
             };
             while connections.try_join_next().is_some() {}
+
             match accepted {
                 Ok((stream, addr)) if self.slots.available_permits() > 0 => {
                     let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
@@ -176,6 +177,7 @@ impl Master {
                 }
             }
         }
+
         while connections.join_next().await.is_some() {}
     }
 
@@ -204,6 +206,7 @@ impl Master {
         if let Err(e) = stream.set_nodelay(true) {
             debug!(follower = %addr, "set TCP_NODELAY: {e}");
         }
+
         let admitted = tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return,
             () = pending.evicted() => return,
@@ -219,6 +222,7 @@ impl Master {
             }
             Err(e) => return debug!(peer = %addr, "connection ended: {e}"),
         };
+
         let is_plain = socket.kind() == Kind::Plain;
         let sending = async {
             if is_plain {
@@ -232,6 +236,7 @@ impl Master {
                     return debug!(peer = %addr, "connection ended before its first byte");
                 }
             }
+
             drop(pending);
             let Ok(_slot) = self.slots.try_acquire() else { return self.log_limit_reached(addr) };
             let (reader, writer) = tokio::io::split(socket);
@@ -240,6 +245,7 @@ impl Master {
         if !is_plain {
             return sending.await;
         }
+
         let Some(revoked) = authorize(addr.ip()) else { return };
         tokio::select! {
             biased;
@@ -275,6 +281,7 @@ impl Master {
         let _closing = DisconnectGuard { master: self, id };
         let mut sending = SlaveConnection::new(self, id, addr, reader, writer);
         let Err(reason) = sending.drive(stop).await;
+
         match reason {
             DisconnectReason::Unreadable(_) => error!(follower = %addr, "closing slave connection: {reason}"),
             // A peer that never reported, such as a port probe, is not a slave.

@@ -60,6 +60,7 @@ impl Members {
         same_host.for_each(|member| member.maybe_stale_at = Some(member.sent));
         let member = Member { addr, state, sent: start, maybe_stale_at: None, from_memory: true, rate };
         self.slaves.insert(id, member);
+
         self.update_missing(now);
         self.confirm(written);
     }

@@ -79,10 +79,12 @@ impl SlaveProgress {
     pub(crate) fn on_read(&self, bytes: usize, master_end: u64, end: u64, now: Instant) {
         let mut inner = self.0.lock();
         let Inner { state, sync, rate } = &mut *inner;
+
         state.received_bytes += bytes as u64;
         state.last_contact = Some(now);
         state.master_end = state.master_end.max(master_end);
         state.end = end;
+
         if let Some(rate) = rate {
             rate.on_bytes(bytes, now);
         }

@@ -138,6 +138,7 @@ pub async fn follow(
         .tcp()
         .set_nodelay(true)
         .map_err(|source| FollowError::Io { operation: "set TCP_NODELAY", source })?;
+
     progress.on_local_addr(stream.tcp().local_addr().ok());
     let (reader, writer) = tokio::io::split(stream);
     Connection::new(reader, writer, log, config, progress).drive(stop).await
@@ -213,15 +214,18 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
                 .map_err(|source| FollowError::Io { operation, source })?;
             self.assembler.confirmed = Some(0);
         }
+
         self.progress.on_connect(self.log.end(), now());
         if self.log.flushed_acks() {
             self.log.request_flush(self.log.end());
         }
+
         let timer = sleep_until(self.next_deadline().into());
         tokio::pin!(timer);
         loop {
             let report = self.report();
             self.reports.offer(report, self.config.heartbeat, now());
+
             match self.next_event(timer.as_mut(), &mut stop).await {
                 Event::Stop => return Err(FollowError::Stopped),
                 Event::Written(written) => self.on_written(written)?,
@@ -256,6 +260,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         if n == 0 {
             return Err(FollowError::Closed { end: self.log.end() });
         }
+
         self.assembler.on_read(&self.read[..n])?;
         if let Some((at, bytes)) = self.assembler.peek_records()? {
             if std::mem::take(&mut self.needs_full_sync) && at != self.log.end() {
@@ -271,6 +276,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         if let Some(confirmed) = self.assembler.confirmed {
             self.log.confirm(confirmed);
         }
+
         // Taken after the append, so that a slow append does not count towards the master's timeout.
         self.last_contact = now();
         self.progress.on_read(n, self.assembler.master_end(), self.log.end(), self.last_contact);
@@ -290,10 +296,12 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         if self.needs_full_sync {
             return Some(0);
         }
+
         let end = self.log.end();
         if !self.log.flushed_acks() {
             return Some(end);
         }
+
         let flushed = *self.flushed.borrow_and_update();
         // The first report is both the resume offset and an acknowledgement, so the whole log must be flushed first.
         (flushed >= end || !self.reports.is_first()).then(|| flushed.min(end))

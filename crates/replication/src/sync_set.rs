@@ -131,10 +131,12 @@ impl SyncSet {
         if group.epoch != self.epoch.epoch || group.version < self.group.version {
             return;
         }
+
         self.policy = *policy;
         if *lease && Some(sent) > self.resumed {
             self.lease_until = self.lease_until.max(Some(sent + Duration::from_millis(policy.lease_ms)));
         }
+
         if group.version == self.group.version {
             return;
         }
@@ -143,13 +145,15 @@ impl SyncSet {
                 slow.on_too_slow();
             }
         }
+
         self.group = group.clone();
         self.pending_additions.clear();
     }
 
     /// Invalidates the lease after a machine suspend. Only a lease requested after `now` is valid.
     pub fn on_resumed(&mut self, now: Instant) {
-        (self.lease_until, self.resumed) = (None, Some(now));
+        self.lease_until = None;
+        self.resumed = Some(now);
     }
 
     /// Returns whether confirming requires a lease. A report from another member of the set proves that this master was
@@ -171,6 +175,7 @@ impl SyncSet {
         if hello.epoch != self.epoch.epoch || hello.member == self.master || is_late {
             return;
         }
+
         let slave = Slave {
             connection: Some(connection),
             incarnation: hello.incarnation,
@@ -194,7 +199,8 @@ impl SyncSet {
     /// Marks a slave as disconnected.
     pub fn on_close(&mut self, connection: u64) {
         if let Some(slave) = self.by_connection(connection) {
-            (slave.connection, slave.joining) = (None, false);
+            slave.connection = None;
+            slave.joining = false;
         }
     }
 
@@ -203,6 +209,7 @@ impl SyncSet {
     pub fn confirm(&mut self, own: LocalOffsets, now: Instant) -> u64 {
         self.own = own;
         self.slaves.values_mut().for_each(|slave| slave.sync.on_written(own.written, now));
+
         if self.check_quorum(now).is_ok() {
             let acked = |member| self.connected(member).map_or(0, |slave| slave.sync.acked());
             let joining = self.slaves.values().filter(|slave| slave.joining).map(|slave| slave.sync.acked());
@@ -217,12 +224,14 @@ impl SyncSet {
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
         let is_needed = healthy < self.policy.min_in_sync;
         let timeout = self.report_timeout();
+
         for (member, slave) in &mut self.slaves {
             let lag = slave.sync.lag(self.own.written, MAX_JOIN_LAG, now);
             // Without an incarnation, the controllers cannot identify the slave's process.
             let is_near = lag.in_sync && slave.has_reported(timeout, now) && slave.incarnation > 0;
             if self.group.set.contains(member) || self.unfit.contains(member) {
-                (slave.joining, slave.near_since) = (false, None);
+                slave.joining = false;
+                slave.near_since = None;
             } else if is_near {
                 let since = *slave.near_since.get_or_insert(now);
                 slave.joining = is_needed || now >= since + slave.probation;
@@ -256,6 +265,7 @@ impl SyncSet {
         if before.is_empty() {
             return None;
         }
+
         let needs_report = |member, slave: &Slave| {
             if before.contains(member) { unclean.contains(member) } else { slave.joining }
         };
@@ -266,12 +276,14 @@ impl SyncSet {
         let caught_up: Vec<_> = caught_up.map(|(member, slave)| (*member, slave.incarnation)).collect();
         let mut set = before.clone();
         set.extend(caught_up.iter().map(|(member, _)| *member));
+
         // Remove disconnected members first: if not all may be removed, one that is only slow is more useful.
         let mut failing: Vec<_> = before.iter().filter(|member| self.should_remove(**member, now)).collect();
         failing.sort_by_key(|member| self.connected(**member).map(|slave| slave.last_report));
         for member in failing.into_iter().take(set.len().saturating_sub(self.policy.min_in_sync)) {
             set.remove(member);
         }
+
         // Requesting an unchanged set creates a new version, which cancels pending additions.
         let is_due = set != *before || !caught_up.is_empty() || !self.pending_additions.is_empty();
         is_due.then_some(SetChange { epoch: *epoch, version: *version, set, caught_up })
@@ -300,6 +312,7 @@ impl SyncSet {
         if in_sync < min_in_sync {
             return Err(Stalled::TooFew { in_sync, min_in_sync });
         }
+
         if self.needs_lease() && self.lease_until.is_none_or(|until| now >= until) {
             Err(Stalled::NoLease)
         } else {
@@ -350,7 +363,8 @@ impl Slave {
     }
 
     fn on_too_slow(&mut self) {
-        (self.joining, self.near_since) = (false, None);
+        self.joining = false;
+        self.near_since = None;
         self.probation = (self.probation * 2).clamp(MIN_PROBATION, MAX_PROBATION);
     }
 }

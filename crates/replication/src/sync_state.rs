@@ -58,6 +58,7 @@ impl SyncState {
             // The slave was caught up until this call.
             self.caught_up_at = Some(now);
         }
+
         self.seen = End { offset: written.max(self.seen.offset), at: now };
         if self.acked < self.seen.offset {
             self.target.get_or_insert(self.seen);
@@ -91,6 +92,7 @@ impl SyncState {
         if self.acked >= self.seen.offset {
             return Lag { bytes: 0, time: Duration::ZERO, in_sync: true };
         }
+
         let time = now.saturating_duration_since(self.caught_up_at.unwrap_or(self.connected_at));
         Lag {
             bytes: self.seen.offset - self.acked,

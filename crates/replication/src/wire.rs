@@ -104,6 +104,7 @@ pub fn decode_header(bytes: &[u8]) -> Decoded<FrameHeader> {
     };
     let offset = i64::from_be_bytes([*a, *b, *c, *d, *e, *f, *g, *h]);
     let size = i32::from_be_bytes([*i, *j, *k, *l]);
+
     if offset < 0 {
         return Decoded::Malformed(Malformed::Offset(offset));
     }
