@@ -52,6 +52,7 @@ async fn initialize(controller: &Controller, identity: &str) -> Result<(), Respo
             "the live settings have not been received yet; try again".to_owned(),
         ));
     }
+
     let was_empty = controller.node.identity().is_none();
     controller.node.initialize(identity).await.map_err(ResponseError::Invalid)?;
     if was_empty {
@@ -74,6 +75,7 @@ async fn switch_over(
         if from.is_some_and(|from| from != master) || to == Some(master) {
             return Ok(None);
         }
+
         let target = election::switchover_target(liveness, view, to)?;
         liveness.request_switchover(view, target);
         controller.notify(liveness, view.group);
@@ -102,6 +104,7 @@ async fn switch_over(
             }
         },
     };
+
     controller.check_leader()?;
     Err(ResponseError::NotElected(format!("switchover of {group}: {why}")))
 }
@@ -119,6 +122,7 @@ async fn elect_unclean(controller: &Controller, group: &str, member: MemberId) -
         }
         election::unclean(liveness, view, member).map(Some)
     });
+
     match decided?.map_err(ResponseError::NotElected)? {
         Some(elect) => controller.elect(elect).await,
         None => Ok(()),
@@ -145,6 +149,7 @@ async fn forget_group(controller: &Controller, group: String) -> Result<(), Resp
         let present = view.group.members.keys().copied().find(|member| !liveness.is_down(view, *member));
         (view.group.state.version, present)
     });
+
     match found {
         Ok((version, None)) => {
             controller.node.propose(Command::ForgetGroup { group: group.clone(), version }).await?;

@@ -105,6 +105,7 @@ fn read_policy(read: &mut Reader<'_>) -> Policy {
         let allowed = format!("more than leaseDurationMillis={} plus {LEASE_QUORUM_MS}", policy.lease_ms);
         read.reject("electionTimeoutMillis", &allowed);
     }
+
     policy
 }
 

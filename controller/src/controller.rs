@@ -88,6 +88,7 @@ impl Controller {
             if groups.len() > state.groups.len() {
                 groups.retain(|name, _| state.groups.contains_key(name));
             }
+
             let group = state.groups.get(name).ok_or_else(|| ResponseError::NoGroup(name.to_owned()))?;
             let liveness = groups.entry(name.to_owned()).or_insert_with(|| Liveness::new(ready_since_ms));
             Ok(decide(liveness, View { group, policy: self.settings.live().policy, now: self.now() }))
@@ -105,6 +106,7 @@ impl Controller {
         if !raft.is_leader || self.settings.awaits_live() {
             return Err(self.node.not_leader());
         }
+
         let leader_state = leader_state.get_or_insert_with(|| LeaderState {
             term: raft.term,
             term_start_index: raft.last_index,
@@ -114,12 +116,14 @@ impl Controller {
         if raft.applied_index < leader_state.term_start_index || raft.quorum_age >= PEER_TIMEOUT {
             return Err(self.node.not_leader());
         }
+
         Ok(work(&mut leader_state.groups, *leader_state.ready_since_ms.get_or_insert(self.now().ms)))
     }
 
     /// Commits the result of a master election through Raft.
     pub async fn elect(&self, elect: Elect) -> Result<(), ResponseError> {
         self.node.propose(Command::Elect(elect.clone())).await?;
+
         let Elect { group, epoch, master, set, failover, .. } = elect;
         let (cause, possible_loss) =
             failover.map_or(("First".to_owned(), false), |it| (it.cause, it.possible_loss));
@@ -147,6 +151,7 @@ impl Controller {
         if self.brokers.lock().remove(&connection).is_none() {
             return;
         }
+
         if let Some(leader_state) = &mut *self.leader_state.lock() {
             leader_state.groups.values_mut().for_each(|liveness| liveness.on_close(connection));
         }

@@ -62,17 +62,19 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         liveness.master_fault = None;
         return Decision::Keep;
     };
+
     let master = view.group.master().and_then(|master| liveness.alive(view, master));
     let may_hand_over =
         cause == Cause::MasterUnfit && master.is_some_and(|heartbeat| heartbeat.unfit && !heartbeat.failing);
     let is_full = master.is_some_and(|heartbeat| heartbeat.full);
     let Some(since_ms) = fault_detected_at(liveness, view) else {
         liveness.master_fault = Some((epoch, now_ms));
-        if let (true, Ok(to)) = (may_hand_over, switchover_target(liveness, view, None)) {
+        if may_hand_over && let Ok(to) = switchover_target(liveness, view, None) {
             liveness.request_switchover(view, to);
         }
         return Decision::Poll;
     };
+
     let is_final = |member: &MemberId| {
         let last = liveness.last_heartbeat(view.group, *member);
         last.is_some_and(|last| last.at_ms > since_ms || last.heartbeat.master_lost == Some(epoch))
@@ -81,6 +83,7 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     // never frees space.
     let eligible =
         eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit || (heartbeat.full && !is_full));
+
     let due_ms = match cause {
         _ if may_hand_over => since_ms + HAND_OVER_MS,
         // The damage may still be repaired.
@@ -93,6 +96,7 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         _ if eligible.iter().all(is_final) => since_ms,
         _ => since_ms + LOG_ENDS_WAIT_MS,
     };
+
     // A member that has not responded to the poll may have failed with the master, so it wins only if there is no other
     // candidate.
     let proven = || eligible.iter().copied().filter(|member| is_known_complete(liveness, view, *member));
@@ -102,18 +106,30 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     match winner {
         Err(why) => Decision::Blocked(why),
         Ok(_) if now_ms < due_ms => Decision::Soon,
-        // The members of the sync state set lack some of the winner's messages, so none of them may succeed it before
-        // catching up.
-        Ok(winner) if !view.group.state.set.contains(&winner) => {
-            Decision::Elect(elect(liveness, view, winner, BTreeSet::from([winner]), cause))
-        }
         Ok(winner) => {
-            let mut set = eligible;
-            set.retain(|member| fit(liveness, view, *member).is_some());
-            set.insert(winner);
-            Decision::Elect(elect(liveness, view, winner, pad_to_min_in_sync(view, set), cause))
+            let set = next_sync_set(liveness, view, winner, eligible);
+            Decision::Elect(elect(liveness, view, winner, set, cause))
         }
     }
+}
+
+/// Returns the sync state set with which the winner of a failover starts its epoch.
+fn next_sync_set(
+    liveness: &Liveness,
+    view: View<'_>,
+    winner: MemberId,
+    eligible: BTreeSet<MemberId>,
+) -> BTreeSet<MemberId> {
+    // The members of the sync state set lack some of the winner's messages, so none of them may succeed it before
+    // catching up.
+    if !view.group.state.set.contains(&winner) {
+        return BTreeSet::from([winner]);
+    }
+
+    let mut set = eligible;
+    set.retain(|member| fit(liveness, view, *member).is_some());
+    set.insert(winner);
+    pad_to_min_in_sync(view, set)
 }
 
 /// Returns the members that the master could hand over to, best first.
@@ -142,6 +158,7 @@ fn compare_logs(
         let since_ms = liveness.last_heartbeat(group, member).map_or(now.ms, |last| last.since_ms);
         now.ms >= since_ms + COMPARISON_TIMEOUTS * policy.election_timeout_ms
     };
+
     let winner = match complete[..] {
         [] if *eligible == group.state.set => {
             // Any of them may have lost the end of its log. Prefer one without gaps: a master never fills gaps and
@@ -165,6 +182,7 @@ fn compare_logs(
     let winner = winner.ok_or_else(|| {
         format!("no member with all acknowledged messages can take over; waiting for {absent}")
     })?;
+
     // A member outside the sync state set does not fence the old master, so it may win only after that process has
     // exited.
     let is_behind = group.master().is_none() && lacks_confirmed(liveness, view, winner);
@@ -203,6 +221,7 @@ pub fn switchover_target(
             format!("no other member of {} is alive and in sync; wait until one is", group.name)
         });
     };
+
     let why = if !group.members.contains_key(&to) {
         "is not known"
     } else if !group.is_complete(to) || liveness.alive(view, to).is_some_and(|heartbeat| heartbeat.restarted)
@@ -228,6 +247,7 @@ pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Res
             from.member, from.group
         ));
     }
+
     let to = switchover_target(liveness, view, Some(*to))?;
     let mut set = eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit);
     set.extend(fit(liveness, view, from.member).map(|_| from.member));
@@ -247,6 +267,7 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
             "member {member} of {name} is unavailable, stopping or unable to store; name another one"
         ));
     }
+
     let timeout_ms = view.policy.election_timeout_ms;
     // If the controllers lost their state, any unregistered member may be a master that still holds a lease from
     // before.
@@ -260,11 +281,13 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
             "the master of {name} has not been silent for electionTimeoutMillis={timeout_ms}; wait, or switch over"
         ));
     }
+
     if let Ok(candidate) = switchover_target(liveness, view, None) {
         return Err(format!(
             "member {candidate} of {name} has all acknowledged messages and is being elected"
         ));
     }
+
     liveness.fenced = Some(group.state.version);
     Ok(elect(liveness, view, member, BTreeSet::from([member]), Cause::Unclean))
 }
@@ -281,6 +304,7 @@ fn first_election(liveness: &Liveness, view: View<'_>) -> Result<Elect, String> 
             format_members(missing())
         ));
     };
+
     let set = all().filter(|member| log(*member) == log(winner)).collect();
     let mut elect = elect(liveness, view, winner, set, Cause::Rebuilt);
     elect.failover.take_if(|failover| failover.epoch == 1);
@@ -293,6 +317,7 @@ fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     let others = view.group.members.keys().filter(|member| **member != master);
     let heartbeats = others.filter_map(|member| liveness.alive(view, *member));
     let reporters = heartbeats.filter(|heartbeat| heartbeat.master_lost == Some(epoch)).count();
+
     if liveness.silence_ms(view, master) >= view.policy.election_timeout_ms {
         return Some(Cause::MasterSilent);
     }
@@ -303,6 +328,7 @@ fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     if heartbeat.unfit || (heartbeat.damaged && heartbeat.writable != Some(epoch)) {
         return Some(Cause::MasterUnfit);
     }
+
     // Do not replace a master that is still waiting for its first slaves, or a slow join would never finish.
     let has_served = liveness.confirmed.is_some_and(|(served, _)| served == epoch);
     (has_served && heartbeat.writable != Some(epoch) && reporters >= view.policy.min_in_sync)
@@ -395,12 +421,14 @@ fn elect(
         (Cause::MasterSilent, Some(old)) => liveness.silence_ms(view, old),
         _ => fault_detected_at(liveness, view).map_or(0, |since_ms| now.ms.saturating_sub(since_ms)),
     };
+
     let epoch = match (cause, group.state.epoch) {
         // The epochs in which absent members were master are unknown. Only the wall clock is certain to be higher than
         // all of them.
         (Cause::Unclean, 0) => group.next_epoch().max(now.wall_ms),
         _ => group.next_epoch(),
     };
+
     let failover = Failover {
         from: group.state.master.as_ref().map(|old| old.member),
         to: master,
@@ -414,6 +442,7 @@ fn elect(
         elected_ms: now.wall_ms,
         writable_ms: None,
     };
+
     Elect {
         group: group.name.clone(),
         version: group.state.version,

@@ -46,6 +46,7 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
         last_check: Instant::now(),
         pause: CHECK_INTERVAL,
     };
+
     loop {
         leader.check_groups();
         match status::readiness(&controller) {
@@ -53,6 +54,7 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
             Err(why) => health.set_not_ready(why),
         }
         health.beat();
+
         tokio::select! {
             () = controller.wakeup.notified() => {}
             Ok(()) = state.changed() => {}
@@ -69,7 +71,9 @@ impl Leader {
     fn check_groups(&mut self) {
         let controller = self.controller.clone();
         let resumes = self.last_status.is_none() || self.last_check.elapsed() > STALL_THRESHOLD;
-        (self.last_check, self.pause) = (Instant::now(), CHECK_INTERVAL);
+        self.last_check = Instant::now();
+        self.pause = CHECK_INTERVAL;
+
         let check_group = |name: &String| {
             let status = controller.with_group(name, |liveness, view| {
                 if resumes {
@@ -84,6 +88,7 @@ impl Leader {
             .check_leader()
             .ok()
             .map(|()| controller.node.state().groups.keys().filter_map(check_group).collect());
+
         match (&self.last_status, &last_status) {
             (None, Some(_)) => {
                 info!(term = controller.node.raft_status().term, "this controller is the leader")
@@ -107,6 +112,7 @@ impl Leader {
             Decision::Soon => self.pause = self.pause.min(SHORT_CHECK_INTERVAL),
             Decision::Keep | Decision::Blocked(_) => {}
         }
+
         if let Some(report) = liveness.decide_report(view) {
             self.propose(&view.group.name, report);
         }
@@ -115,6 +121,7 @@ impl Leader {
     fn announce(&self, liveness: &Liveness, view: View<'_>) -> GroupStatus {
         let mut status = status::of_group(liveness, view);
         status.members.iter_mut().for_each(|member| member.log = LogEnd::default());
+
         let before = self.last_status.as_ref().and_then(|last_status| last_status.get(&view.group.name));
         if before.is_none_or(|before| before.state != status.state) {
             self.controller.notify(liveness, view.group);
@@ -131,6 +138,7 @@ impl Leader {
         if !self.proposing.insert(group.to_owned()) {
             return;
         }
+
         let controller = self.controller.clone();
         let group = group.to_owned();
         self.proposals.spawn(async move {

@@ -165,12 +165,14 @@ impl Liveness {
         if lease {
             self.lease_until_ms = self.lease_until_ms.max(now.ms + policy.lease_ms);
         }
+
         let switchover = self.switchover(view).filter(|_| is_master);
         let is_unfit = |member: &MemberId| self.alive(view, *member).is_some_and(|heartbeat| heartbeat.unfit);
         let unfit = group.members.keys().copied().filter(is_unfit).collect();
         let successors = if is_master { election::successors(self, view) } else { Vec::new() };
         let others =
             group.members.iter().filter(|(id, _)| **id != to.member && self.alive(view, **id).is_some());
+
         Assignment {
             incarnation: to.incarnation,
             group: group.state.clone(),
@@ -198,6 +200,7 @@ impl Liveness {
             .map(|(_, last)| last.heartbeat.wall_ms.saturating_add(view.now.ms.saturating_sub(last.at_ms)));
         let mut clocks: Vec<u64> = of_members.chain([view.now.wall_ms]).collect();
         clocks.sort_unstable();
+
         let median = clocks[clocks.len() / 2];
         let agreeing = clocks.iter().filter(|clock| clock.abs_diff(median) <= MAX_CLOCK_SKEW_MS).count();
         (clocks.len() > 1 && agreeing > clocks.len() / 2).then_some(median)

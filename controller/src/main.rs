@@ -26,12 +26,14 @@ fn main() -> anyhow::Result<()> {
             ([config.static_properties(), config.live.to_properties()].concat(), config.unknown)
         });
     }
+
     let config = parsed?;
     let startup = Startup {
         log_format: config.log_format,
         log_level: config.live.log_level.clone(),
         worker_threads: Some(2),
     };
+
     startup.run(async |shutdown| {
         given.log_comments(&config.unknown);
         let listeners = Listeners::bind(&config).await?;

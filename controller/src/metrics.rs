@@ -27,6 +27,7 @@ pub fn register(metrics: &Metrics, controller: &Arc<Controller>) -> RequestMetri
         let controller = controller.clone();
         metrics.gauge(name, help, move || read(&controller) as f64);
     };
+
     gauge("gantry_controller_leader", "Whether this controller is the leader.", |it| {
         it.check_leader().is_ok().into()
     });
@@ -40,6 +41,7 @@ pub fn register(metrics: &Metrics, controller: &Arc<Controller>) -> RequestMetri
     gauge("gantry_controller_raft_voters", "Voters of the Raft group.", |it| {
         it.node.peers().iter().filter(|peer| peer.voter).count() as u64
     });
+
     let counted = controller.clone();
     metrics.counters("gantry_controller_elections", "Masters elected.", move |emit| {
         counted.elections.lock().iter().for_each(|(cause, count)| emit(&[("cause", cause)], *count as f64));
@@ -68,6 +70,7 @@ fn register_groups(metrics: &Metrics, controller: &Arc<Controller>) {
             }
         });
     };
+
     gauge("gantry_controller_group_epoch", "The epoch of the group's master.", |it| {
         Some(it.state.epoch as f64)
     });

@@ -89,12 +89,14 @@ impl Node {
             ..openraft::Config::default()
         };
         let config = Arc::new(config.validate().map_err(io::Error::other)?);
+
         let machine = machine::Machine::open(disk.clone()).await?;
         let state = machine.subscribe();
         let network = Network::new(disk.clone(), settings.clone());
         let raft =
             openraft::Raft::new(disk.node_id, config, network.clone(), log::Log(disk.clone()), machine);
         let raft = raft.await.map_err(io::Error::other)?;
+
         let node =
             Node { metrics: raft.metrics(), raft, state, disk, settings, network, reverted: Notify::new() };
         node.finish_bootstrap().await?;
@@ -128,6 +130,7 @@ impl Node {
             ages.sort();
             ages.get(voters.len() / 2).copied().unwrap_or(Duration::MAX)
         };
+
         RaftStatus {
             term: metrics.current_term,
             is_leader: metrics.state == ServerState::Leader,
@@ -199,6 +202,7 @@ impl Node {
                 }
             }
         }
+
         let wanted = RaftGroupId { identity: identity.to_owned(), founder: self.disk.node_id };
         let own = self.disk.join(wanted).await.map_err(|e| format!("store the identity: {e}"))?;
         if own.identity != identity {
@@ -207,6 +211,7 @@ impl Node {
                 own.identity
             ));
         }
+
         self.finish_bootstrap().await.map_err(|e| format!("bootstrap the Raft group: {e}"))
     }
 
@@ -218,6 +223,7 @@ impl Node {
         else {
             return Ok(());
         };
+
         if !self.raft.is_initialized().await.map_err(io::Error::other)? {
             let alone = BTreeMap::from([(self.disk.node_id, BasicNode::new(&self.settings.config.address))]);
             self.raft.initialize(alone).await.map_err(io::Error::other)?;
@@ -239,6 +245,7 @@ impl Node {
         if !matches!(call, Call::Introduce) {
             self.check_recipient(to).await?;
         }
+
         match call {
             Call::Introduce => {
                 let RaftStatus { is_leader, quorum_age, .. } = self.raft_status();

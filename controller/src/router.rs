@@ -85,6 +85,7 @@ impl Connection {
                 "{MAX_PENDING} requests of this connection are pending; try again"
             )));
         }
+
         let controller = self.router.controller.clone();
         let fields = &frame.header.ext;
         Ok(match frame.code() {
@@ -165,6 +166,7 @@ impl Connection {
         if let Some(audit) = context.audit {
             audit.finish(reply.code.name());
         }
+
         if let Some(head) = context.head {
             let head = CommandHead { code: reply.code.0, remark: reply.remark.as_deref(), ..head };
             frame::encode(out, &head, &reply, &reply.body);
@@ -173,6 +175,7 @@ impl Connection {
         if (context.code, reply.code) == (RequestCode::CONTROLLER_REGISTER_BROKER, ResponseCode::SUCCESS) {
             encode_notification(out);
         }
+
         self.router.requests.record(Sample {
             request: context.code.0,
             result: reply.code.0,
@@ -199,6 +202,7 @@ impl Session for Connection {
         if frame.header.is_response() {
             return;
         }
+
         let access = &self.router.controller.settings.access;
         let from = self.peer.socket_ip;
         let authorized = access.authorize(&mut self.auth_cache, from, &frame);
@@ -209,6 +213,7 @@ impl Session for Connection {
             bytes: frame.body.len(),
             received_at: Instant::now(),
         };
+
         match authorized.map_err(ResponseError::from).and_then(|()| self.route(&frame)) {
             Ok(HandlerResult::Ready(reply)) => self.respond(context, Ok(reply), out),
             Ok(HandlerResult::Deferred(work)) => _ = self.pending.spawn(async move { (context, work.await) }),

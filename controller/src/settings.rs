@@ -58,12 +58,14 @@ impl Settings {
             text: Mutex::default(),
             token: RwLock::default(),
         });
+
         let shared = settings.clone();
         if let Some(Err(why)) =
             tokio::task::spawn_blocking(move || persisted.map(|text| shared.apply(&text))).await?
         {
             warn!("the live settings in the store are not used: {why}");
         }
+
         // Errors are logged by `watch`, which polls again immediately.
         let _ = (settings.reload_token().await, settings.reload_live_file().await);
         Ok(settings)
@@ -101,6 +103,7 @@ impl Settings {
         if last.as_deref() == Some(text) {
             return Ok(self.revision());
         }
+
         let pairs = config::parse(text).map_err(|e| format!("{e}; live settings are lines of key=value"))?;
         if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::tls::is_key(key)) {
             return Err(format!("{key}: TLS is changed in the file of tls.config.file"));
@@ -112,6 +115,7 @@ impl Settings {
                 "{key}={value}: cannot be changed while the controller runs; put it into the file of --config and restart"
             ));
         }
+
         let all = [self.config.live.to_properties(), pairs].concat();
         let mut read = Reader::new(&all);
         let revision = read.number("configRevision", 0, 0..=u64::MAX);
@@ -122,6 +126,7 @@ impl Settings {
         if revision < self.revision() {
             return Ok(self.revision());
         }
+
         self.disk.save_live_text(text).map_err(|e| format!("persist the live settings: {e}"))?;
         set_log_level(&live.log_level);
         unknown.iter().for_each(|unknown| warn!("{unknown}"));
@@ -130,6 +135,7 @@ impl Settings {
             info!(target: "audit", key, now, "setting changed");
         }
         info!(target: "audit", revision, "live settings applied");
+
         *self.current.write() = (Some(revision), Arc::new(live));
         *last = Some(text.to_owned());
         Ok(revision)

@@ -16,6 +16,7 @@ pub fn of(controller: &Controller) -> ControllerStatus {
         leads &= status.is_ok();
         (name.clone(), status.unwrap_or_else(|_| replicated_status(group)))
     };
+
     ControllerStatus {
         groups: controller.node.state().groups.iter().map(describe).collect(),
         version: daemon::build::VERSION.to_owned(),
@@ -36,6 +37,7 @@ pub fn of_group(liveness: &Liveness, view: View<'_>) -> GroupStatus {
     if let Decision::Blocked(why) = election::decide(&mut liveness.clone(), view) {
         status.waiting_for = Some(why);
     }
+
     for member in &mut status.members {
         member.alive = liveness.alive(view, member.member).is_some();
         member.log = liveness
@@ -67,6 +69,7 @@ pub fn readiness(controller: &Controller) -> Result<(), &'static str> {
     let raft = controller.node.raft_status();
     let has_leader =
         if raft.is_leader { controller.check_leader().is_ok() } else { controller.node.leader().is_some() };
+
     if controller.settings.awaits_live() {
         Err("waiting for the live settings")
     } else if controller.node.identity().is_none() {

@@ -18,15 +18,18 @@ use crate::state::{Applied, Command};
 pub async fn register(controller: Arc<Controller>, mut request: Register) -> ReplyResult {
     check_cluster(&controller, &request.cluster)?;
     controller.check_leader()?;
+
     let has_lost_messages = controller
         .with_group(&request.group, |liveness, view| liveness.has_lost_messages(view.group, &request));
     // A log that ends before the confirm offset counts as an unclean shutdown, whatever the broker reports.
     request.unclean |= has_lost_messages.unwrap_or(false);
+
     let Register { group, member, unclean, .. } = request.clone();
     let command = Command::Register { request, at_ms: controller.now().wall_ms };
     let Applied::Registered(incarnation) = controller.node.propose(command).await? else {
         unreachable!("an accepted registration returns an incarnation");
     };
+
     info!(group, member, life = incarnation, doubtful = unclean, "broker registered");
     assignment_reply(&controller, &Sender { group, member, incarnation })
 }
@@ -63,6 +66,7 @@ pub async fn hand_over(controller: Arc<Controller>, request: HandOver) -> ReplyR
             Ok(elect) => controller.elect(elect).await,
             Err(why) => Err(ResponseError::NotElected(why)),
         };
+
     match elected {
         Ok(()) => {}
         // The outcome is unknown, and an assignment would imply that the master is unchanged.

@@ -28,6 +28,7 @@ pub fn metadata(controller: &Controller) -> Reply {
         controller.node.leader().map(|leader| (leader.node_id.into(), leader.address.into())).unzip();
     let peers: Vec<_> =
         controller.node.peers().iter().map(|peer| format!("{}:{};", peer.node_id, peer.address)).collect();
+
     let metadata = ControllerMetadata {
         group: controller.settings.config.cluster.clone().into(),
         leader_id,
@@ -50,6 +51,7 @@ pub fn replica_info(controller: &Controller, request: &GetReplicaInfo<'_>) -> Re
 pub fn sync_state_data(controller: &Controller, body: &[u8]) -> ReplyResult {
     controller.check_leader()?;
     let request = json::from_slice::<Vec<String>>(body)?;
+
     let mut replicas_info_table = BTreeMap::new();
     for name in
         controller.node.state().groups.keys().filter(|name| request.is_empty() || request.contains(name))
@@ -70,14 +72,17 @@ pub fn elect_master(
         return Err(ResponseError::JavaBroker);
     }
     check_cluster(&controller, &request.cluster_name)?;
+
     let to = (request.broker_id != -1).then(|| member(&request.broker_id.to_string())).transpose()?;
     let name = request.broker_name.to_string();
+
     Ok(async move {
         admin_commands::execute(
             controller.clone(),
             ControllerCommand::Switchover { group: name.clone(), from: None, to },
         )
         .await?;
+
         controller.with_group(&name, |_, View { group, .. }| {
             let members = BrokerMemberGroup {
                 broker_addrs: group
@@ -101,6 +106,7 @@ pub fn clean(
     if let Some(cluster) = request.cluster_name.as_deref().filter(|name| !name.is_empty()) {
         check_cluster(&controller, cluster)?;
     }
+
     let ids = request.broker_ids.as_deref().unwrap_or_default().split(';').filter(|id| !id.is_empty());
     let named = ids.map(member).collect::<Result<Vec<_>, _>>()?;
     let commands = controller.with_group(&request.broker_name, |liveness, view| {
@@ -123,6 +129,7 @@ pub fn clean(
             })
             .collect()
     })??;
+
     Ok(async move {
         for command in commands {
             admin_commands::execute(controller.clone(), command).await?;
@@ -151,6 +158,7 @@ pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> ReplyR
             keys.join(", ")
         )));
     }
+
     let revision = vec![("configRevision".to_owned(), settings.revision().to_string())];
     let text = config::write(&[revision, live, changes].concat());
     let applied = tokio::task::spawn_blocking(move || settings.apply(&text)).await;
@@ -180,6 +188,7 @@ fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
         });
         replicas.collect()
     };
+
     ReplicasInfo {
         failovers: group.earlier_failovers.iter().chain(&group.last_failover).cloned().collect(),
         in_sync_replicas: replicas_where(true),

@@ -60,6 +60,7 @@ impl Disk {
                 // redb asserts some properties of its header.
                 Err(_) => "redb panicked on it".to_owned(),
             };
+
             let copy = damage::set_aside(&file)?;
             warn!(
                 "the database is damaged and was moved to {}, starting as a new node: {why}",
@@ -78,12 +79,14 @@ impl Disk {
         if format != FORMAT {
             return Err(format!("it has format {format}, this version reads {FORMAT}").into());
         }
+
         check_values(&write.open_table(LOG)?)?;
         check_values(&write.open_table(META)?)?;
         let node_id = get_or_put(&write, "node", rand::random::<u64>())?;
         let group_id: Option<RaftGroupId> = get(&write.open_table(META)?, "lineage")?;
         write.commit()?;
         File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()?;
+
         let file = file.to_owned();
         let group_id = group_id.map_or_else(OnceLock::new, OnceLock::from);
         Ok(Arc::new(Disk { database, file, node_id, group_id, awaits_snapshot: watch::Sender::new(false) }))

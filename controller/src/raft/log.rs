@@ -103,6 +103,7 @@ impl RaftLogStorage<Types> for Log {
         tokio::time::timeout(SNAPSHOT_STORE_TIMEOUT, stored)
             .await
             .map_err(|e| StorageIOError::write_snapshot(None, &e))?;
+
         let purged = self.0.write(move |write| {
             write.open_table(LOG)?.retain_in(..=up_to.index, |_, _| false)?;
             put(write, "purged", &up_to)

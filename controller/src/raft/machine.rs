@@ -59,6 +59,7 @@ impl Machine {
                 put(write, "snapshot", &applied)
             }
         });
+
         written.await.map_err(|e| StorageIOError::write_snapshot(None, &e))?;
         self.disk.awaits_snapshot.send_replace(false);
         Ok(())
@@ -98,6 +99,7 @@ impl RaftStateMachine<Types> for Machine {
             }
             Ok(Applied::Done)
         };
+
         let results = entries.into_iter().map(apply).collect();
         self.published.send_replace(state.clone());
         Ok(results)
@@ -119,6 +121,7 @@ impl RaftStateMachine<Types> for Machine {
     ) -> StorageResult<()> {
         let state = serde_json::from_slice(snapshot.get_ref())
             .map_err(|e| StorageIOError::read_snapshot(Some(meta.signature()), &e))?;
+
         self.applied = AppliedState { meta: meta.clone(), state };
         self.store().await?;
         self.published.send_replace(self.applied.state.clone());

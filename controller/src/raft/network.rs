@@ -121,6 +121,7 @@ impl Network {
         let to = to.zip(self.disk.group_id().cloned());
         let body = serde_json::to_vec(&Envelope { cluster, to, call })?;
         let connection = self.connections.lock().entry(address.to_owned()).or_default().clone();
+
         // Runs in its own task because openraft cancels the call after one heartbeat interval. That is too short to
         // finish a slow DNS lookup or to detect a dead connection.
         let response =
@@ -152,6 +153,7 @@ async fn exchange(
         }
     };
     drop(slot);
+
     let token = settings.token();
     let response =
         client.call(RequestCode::CONTROLLER_RAFT, &Fields(&[("token", &token)]), &body, CALL_TIMEOUT).await;
@@ -213,6 +215,7 @@ impl RaftNetwork<Types> for PeerClient {
         let previous = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let response: RpcResult<_> = self.call(Call::Append(request)).await;
+
         match response {
             Ok(AppendEntriesResponse::Success) => self.on_acknowledged(term, last),
             // Hide this from openraft: it assumes that a log never reverts, and would panic or stop replicating to the
@@ -223,6 +226,7 @@ impl RaftNetwork<Types> for PeerClient {
             }
             _ => {}
         }
+
         if !matches!(response, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
             self.network.last_accepted.lock().insert(self.target, sent);
         }

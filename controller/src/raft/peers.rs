@@ -52,10 +52,12 @@ async fn next_change(node: &Node, warnings: &mut BTreeSet<String>) -> Option<Cha
     if !raft.is_leader || !raft.is_voter || raft.quorum_age >= PEER_TIMEOUT {
         return None;
     }
+
     // A change of voters takes two log entries, and the leader that started it may have failed after the first.
     if let [_, target] = node.metrics.borrow().membership_config.membership().get_joint_config().as_slice() {
         return Some(Change::ReplaceAllVoters(target.clone()));
     }
+
     let found = discover(node, warnings).await;
     decide(node.disk.node_id, &node.settings.live().peers, &node.members(), &found)
 }
@@ -74,6 +76,7 @@ async fn discover(node: &Node, warnings: &mut BTreeSet<String>) -> BTreeMap<Stri
     if all_respond {
         return found;
     }
+
     for (address, response) in node.network.introductions(&live.peers).await {
         match response {
             Ok(Introduction { raft_group: Some(remote), .. }) if Some(&remote) != node.disk.group_id() => {
@@ -89,6 +92,7 @@ async fn discover(node: &Node, warnings: &mut BTreeSet<String>) -> BTreeMap<Stri
             Err(_) => _ = warnings.insert(format!("{address} does not respond")),
         }
     }
+
     for warning in warnings.difference(&before) {
         warn!("controller {warning}");
     }
@@ -104,6 +108,7 @@ fn decide(
     if listed.is_empty() {
         return None;
     }
+
     let is_listed = |peer: &Peer| listed.contains(&peer.address);
     let is_replaced = |id: NodeId, peer: &Peer| found.get(&peer.address).is_some_and(|there| *there != id);
     for (address, id) in found.iter().filter(|(address, _)| listed.contains(address)) {
@@ -114,22 +119,26 @@ fn decide(
             Some(_) => {}
         }
     }
+
     let voters = || members.iter().filter(|(_, peer)| peer.voter);
     // Remove unlisted voters only when every listed address has a voter, so that a typo in the list removes no node.
     let all_vote = listed.iter().all(|address| voters().any(|(_, peer)| peer.address == *address));
     let can_spare = |id: NodeId| {
         2 * voters().filter(|(other, peer)| **other != id && peer.caught_up).count() >= voters().count()
     };
+
     let mut ordered: Vec<_> = members.iter().collect();
     ordered.sort_by_key(|(id, peer)| (**id == own, peer.caught_up));
     ordered.into_iter().find_map(|(&id, peer)| {
         let one = BTreeSet::from([id]);
         let is_replaced = is_replaced(id, peer);
-        match peer.voter {
-            false if is_replaced || !is_listed(peer) => Some(Change::RemoveNodes(one)),
-            false => peer.caught_up.then_some(Change::AddVoterIds(one)),
-            true => ((is_replaced || !is_listed(peer) && all_vote) && can_spare(id))
-                .then_some(Change::RemoveVoters(one)),
+        if peer.voter {
+            let is_unwanted = is_replaced || !is_listed(peer) && all_vote;
+            (is_unwanted && can_spare(id)).then_some(Change::RemoveVoters(one))
+        } else if is_replaced || !is_listed(peer) {
+            Some(Change::RemoveNodes(one))
+        } else {
+            peer.caught_up.then_some(Change::AddVoterIds(one))
         }
     })
 }

@@ -15,6 +15,7 @@ pub(super) fn apply(
     if !is_current {
         return Err(Rejected::Stale);
     }
+
     let invalid = |why: String| Err(Rejected::Invalid(format!("set {set:?} of {}: {why}", from.group)));
     // After a power failure the master may still hold a connection from an earlier incarnation, which proves nothing
     // about the current one.
@@ -23,6 +24,7 @@ pub(super) fn apply(
         .filter(|(member, incarnation)| group.has_incarnation(*member, *incarnation))
         .collect();
     let is_caught_up = |member| caught_up.iter().any(|(id, _)| *id == member);
+
     if !set.contains(&from.member) {
         return invalid("it lacks the master".to_owned());
     }
@@ -38,6 +40,7 @@ pub(super) fn apply(
     if *set == group.state.set && caught_up.is_empty() && !request.level.is_empty() {
         return Err(Rejected::Stale);
     }
+
     group.state.unclean.retain(|member| !is_caught_up(*member));
     group.state.set = set.clone();
     group.state.version += 1;

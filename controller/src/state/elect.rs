@@ -35,15 +35,18 @@ pub(super) fn apply(group: &mut Group, elect: &Elect) -> Result<(), Rejected> {
     let winner = winner.ok_or(Rejected::Stale)?;
     let master =
         Master { member: elect.master, incarnation: winner.incarnation, address: winner.address.clone() };
+
     // The winner's log is the group's log by definition, and the members of the first set have an identical one.
     group.state.unclean.remove(&elect.master);
     if group.state.epoch == 0 {
         group.state.unclean.retain(|member| !elect.set.contains(member));
     }
+
     group.state.epoch = elect.epoch;
     group.state.master = Some(master);
     group.state.set = elect.set.clone();
     group.state.version += 1;
+
     group.earlier_failovers.extend(std::mem::replace(&mut group.last_failover, elect.failover.clone()));
     if group.earlier_failovers.len() >= MAX_FAILOVERS {
         group.earlier_failovers.remove(0);

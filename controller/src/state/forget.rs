@@ -18,6 +18,7 @@ pub(super) fn member(
         state.groups.remove(name);
         return Ok(());
     }
+
     let invalid = |why| Err(Rejected::Invalid(format!("member {member} of {name} {why}")));
     let has_successor = group.state.set.iter().any(|other| *other != member && group.is_complete(*other));
     if group.state.set.contains(&member) && !has_successor {
@@ -28,6 +29,7 @@ pub(super) fn member(
     if group.state.master.as_ref().is_some_and(|master| master.member == member) {
         return invalid("is the elected master; switch over, or wait until another one is elected");
     }
+
     group.members.remove(&member);
     group.state.set.remove(&member);
     group.state.unclean.remove(&member);

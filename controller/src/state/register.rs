@@ -11,6 +11,7 @@ const MAX_FIELD_LEN: usize = 300;
 
 pub(super) fn apply(state: &mut State, request: &Register, at_ms: u64) -> Result<u64, Rejected> {
     check(state, request).map_err(Rejected::Invalid)?;
+
     // Seeded from the clock, so that rebuilt controllers do not reuse incarnations and versions that brokers still
     // hold.
     let incarnation = at_ms.max(state.last_incarnation + 1);
@@ -21,6 +22,7 @@ pub(super) fn apply(state: &mut State, request: &Register, at_ms: u64) -> Result
         first_version: incarnation,
         ..Group::default()
     });
+
     let Register { store_id, address, promised, .. } = request.clone();
     group.members.insert(request.member, Member { incarnation, store_id, address, promised });
     // Only a master or an election clears the unclean shutdown flag, never the member itself.
@@ -41,6 +43,7 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
     if *member as usize >= MAX_MEMBERS {
         return Err(format!("brokerId={member}: allowed is less than {MAX_MEMBERS}"));
     }
+
     let Some(group) = state.groups.get(name) else {
         return if state.groups.len() < MAX_GROUPS {
             Ok(())
@@ -48,6 +51,7 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
             Err(format!("{name}: {MAX_GROUPS} groups are known already; remove those that were deleted"))
         };
     };
+
     if let Some(known) = group.members.get(member).filter(|known| known.store_id != *store_id) {
         return Err(format!(
             "member {member} of {name} is bound to store {}, not {store_id}; bring that store back, or have it replaced",
