@@ -38,6 +38,7 @@ pub fn prepare(broker: &Broker) -> io::Result<()> {
         broker.store.set_keep(Keep::From(0));
         return broker.record_flush_mode(broker.live.load().flush);
     }
+
     match broker.store.epochs().promised {
         0 => Ok(()),
         epoch => Err(io::Error::other(format!(

@@ -51,6 +51,7 @@ fn check_identity(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), S
         member(&sanitize(cluster), &sanitize(name), id),
         member(&master.cluster, &master.broker_name, master.broker_id)
     );
+
     if cluster != Some(&master.cluster) || name != Some(&master.broker_name) {
         return Err(format!(
             "{identities}; set brokerClusterName and brokerName of the slave to its master's, or haMasterAddress and namesrvAddr to its own master's"

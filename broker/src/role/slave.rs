@@ -92,6 +92,7 @@ pub async fn run(broker: &Broker, link: &SlaveLink, mut stop: watch::Receiver<bo
         failed_attempts: 0,
         immediate_closes: 0,
     };
+
     tokio::select! {
         _ = stop.wait_for(|stop| *stop) => {}
         () = task.run() => {}
@@ -106,11 +107,13 @@ fn master_target(broker: &Broker, link: &SlaveLink) -> Option<Target> {
     {
         return Some(Target { address: master.address, ha_address: None, known_from: "the controllers" });
     }
+
     // A disk that was rolled back has lost its promised epoch and could replicate from a replaced master. So trust the
     // name servers only after the controllers have failed to respond.
     if broker.failover.as_ref().is_some_and(|failover| !failover.has_contacted_controllers()) {
         return None;
     }
+
     let configured = broker.config.ha.master_address.as_deref().filter(|_| broker.failover.is_none());
     decide_target(configured, &link.state(), &broker.advertised_address())
 }
@@ -122,6 +125,7 @@ fn replication_config(broker: &Broker, joined: &Joined) -> SlaveConfig {
     let Some((failover, epoch)) = broker.failover.as_ref().zip(epoch) else {
         return SlaveConfig { heartbeat: ha.heartbeat, housekeeping: ha.housekeeping, ..defaults };
     };
+
     SlaveConfig {
         heartbeat: ELECTED_HEARTBEAT,
         housekeeping: Duration::from_millis(failover.policy().election_timeout_ms),
@@ -206,10 +210,15 @@ impl SlaveTask<'_> {
                 None => EndReason::NoMaster,
                 Some(target) => self.replicate_once(target).await,
             };
+
             // Use new connections, to detect whether the master accepts TLS.
             self.connections = Connections::new(self.broker.client_options());
             let lost = matches!(ended, EndReason::Unreachable(_) | EndReason::Lost(_));
-            self.link.change(|state| (state.connected, state.lost) = (false, lost));
+            self.link.change(|state| {
+                state.connected = false;
+                state.lost = lost;
+            });
+
             let wait = self.on_ended(&ended, target.as_ref());
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
@@ -227,6 +236,7 @@ impl SlaveTask<'_> {
             Ok(joined) => joined,
             Err(e) => return e.into(),
         };
+
         let tls = self.broker.tls.connector();
         let stream = match timeout(CONNECT_TIMEOUT, tls.connect_like(&joined.ha_address, joined.tls)).await {
             Ok(Ok(stream)) => stream,
@@ -235,6 +245,7 @@ impl SlaveTask<'_> {
         };
         // `tls.enable` does not apply to replication: only a member certificate can upgrade this link.
         let kind = if stream.kind() == Kind::Member { Kind::Member } else { Kind::Client };
+
         self.on_joined(target, &joined);
         let received = self.received();
         let log = SlaveLog {
@@ -248,6 +259,7 @@ impl SlaveTask<'_> {
         // Stopping drops the future instead.
         let (_keep, stop) = watch::channel(false);
         let mut changes = self.link.changes();
+
         tokio::select! {
             followed = follow(stream, &log, &config, self.link.progress(), stop) => {
                 let Err(e) = followed;
@@ -265,7 +277,10 @@ impl SlaveTask<'_> {
         self.failed_attempts = 0;
         self.link.counts.joins.fetch_add(1, Relaxed);
         self.link.progress().on_master_end(joined.end);
-        self.link.change(|state| (state.connected, state.lost) = (true, false));
+        self.link.change(|state| {
+            state.connected = true;
+            state.lost = false;
+        });
         if joined.history.is_some() {
             // The broker id in routes may have changed with this role generation.
             self.broker.changed.notify_one();
@@ -282,6 +297,7 @@ impl SlaveTask<'_> {
         let closed = matches!(e, FollowError::Closed { .. } | FollowError::Io { .. });
         let at_once = closed && self.received() == received_before;
         self.immediate_closes = if at_once { self.immediate_closes + 1 } else { 0 };
+
         match e {
             FollowError::Closed { .. } | FollowError::Io { .. } if self.immediate_closes > 1 => {
                 EndReason::Blocked { kind: logging::CLOSED, reason: e.to_string() }
@@ -305,6 +321,7 @@ impl SlaveTask<'_> {
     /// Logs the result and updates readiness. Returns the delay before the next attempt.
     fn on_ended(&mut self, ended: &EndReason, target: Option<&Target>) -> Duration {
         self.logger.on_ended(ended, target);
+
         let first_retry =
             if self.broker.failover.is_some() { MIN_ELECTED_RETRY_DELAY } else { MIN_RETRY_DELAY };
         match ended {

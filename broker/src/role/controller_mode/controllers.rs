@@ -65,6 +65,7 @@ impl Controllers {
     ) -> LeaderResponse {
         let request = Arc::new(Request { code, token: token(broker).await?, body, request_timeout });
         let addresses = broker.live.load().controllers.clone();
+
         // Keep the old connection open until a heartbeat has arrived on the new one, or the leader would consider this
         // broker dead.
         let _outdated =
@@ -79,6 +80,7 @@ impl Controllers {
                 timeout(request_timeout, attempts.join_next()).await.ok().flatten().and_then(Result::ok)
             }
         };
+
         let (leader, result) = response.ok_or_else(|| ControllerError::NoLeader(addresses.join(";")))?;
         self.leader = Some(leader);
         result

@@ -40,6 +40,7 @@ impl Pause {
             let written = broker.store.written();
             broker.role.master().replicated().wait_for(|confirmed| *confirmed >= written).await.is_ok()
         };
+
         let limit = broker.live.load().slave_timeout / 2;
         timeout(limit, drained).await.unwrap_or(false)
     }

@@ -37,10 +37,12 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
     let mut last_error = failover.last_error.subscribe();
     let mut paused = failover.paused.subscribe();
     let mut proposed = None;
+
     loop {
         // Read this first: a handover ends its pause only after recording the new epoch.
         let is_paused = *paused.borrow_and_update();
         let latest = assignment.borrow_and_update().clone();
+
         let change = confirmer.with(|set, now| {
             if let Some((assignment, sent)) = &latest {
                 set.on_assignment(assignment, *sent);
@@ -53,6 +55,7 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
             proposed = change;
             failover.heartbeat_now.notify_one();
         }
+
         let mut state = match &latest {
             None => unregistered(broker, failover),
             Some((latest, _)) => match decide_target_role(failover.member, latest).0 {
@@ -67,6 +70,7 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
             state.route = Route::Unavailable("the master is handing over to another member".to_owned());
         }
         publish(failover, state);
+
         tokio::select! {
             () = sleep(TICK), if broker.role.is_master() => {}
             () = confirmer.slaves_changed.notified() => {}
@@ -87,6 +91,7 @@ fn publish(failover: &Failover, mut next: ReplicaState) {
     if next == last {
         return;
     }
+
     let needs_heartbeat = (next.writable, next.master_lost) != (last.writable, last.master_lost);
     failover.is_open.store(next.route == Route::Local, Ordering::SeqCst);
     failover.replica_state.send_replace(next);
@@ -102,6 +107,7 @@ fn unregistered(broker: &Broker, failover: &Failover) -> ReplicaState {
         Some(last_error) => format!("{UNREGISTERED}: {last_error}"),
         None => UNREGISTERED.to_owned(),
     };
+
     let link = broker.role.link().state();
     match link.master_address.filter(|_| link.connected) {
         Some(address) => {
@@ -130,6 +136,7 @@ fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> Rep
         Some(master) => Route::Forward { epoch: group.epoch, address: master.address.clone() },
         None => Route::Unavailable(format!("the master of epoch {} is unreachable", group.epoch)),
     };
+
     let is_in_set = group.set.contains(&failover.member) && !group.unclean.contains(&failover.member);
     // `minInSyncReplicas` can keep dead members in the set, so membership alone proves nothing about a new process.
     let ready = if is_in_set && failover.is_known_caught_up() {
@@ -137,5 +144,6 @@ fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> Rep
     } else {
         link.readiness().and(Err("not in the sync state set".to_owned()))
     };
+
     ReplicaState { master_lost: is_lost.then_some(group.epoch), ..ReplicaState::new(route, ready) }
 }

@@ -16,20 +16,23 @@ use crate::broker::Broker;
 /// # Errors
 /// Disk I/O failed, or this member has replicated from the master of a later epoch. It must not become the master then.
 pub fn begin_epoch(broker: &Arc<Broker>, epoch: u64) -> io::Result<()> {
-    let (Some(failover), Some(confirmer)) = (&broker.failover, broker.role.master().confirmer()) else {
-        return Ok(());
-    };
+    let Some(failover) = &broker.failover else { return Ok(()) };
+    let Some(confirmer) = broker.role.master().confirmer() else { return Ok(()) };
+
     let store = &broker.store;
     let newest = store.epochs().promised;
     if newest > epoch {
         return Err(io::Error::other(EpochError::Stale { epoch, newest }));
     }
+
     store.clamp_deletions()?;
     let epoch = Epoch { epoch, begin: store.written() };
     store.record_epoch(epoch).map_err(io::Error::other)?;
+
     // From here on, this log and these tables are authoritative for the group.
     failover.set_caught_up(true);
     broker.role.link().applied.set_current(true);
+
     let weak_broker = Arc::downgrade(broker);
     confirmer.begin(SyncSet::new(failover.member, epoch, Instant::now()), move |confirmed| {
         if let Some(broker) = weak_broker.upgrade() {

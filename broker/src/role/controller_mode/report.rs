@@ -41,9 +41,11 @@ pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
     let controllers = Controllers::new(&broker, failover.heartbeat_now.clone());
     let mut reporter =
         Reporter { broker, failover: failover.clone(), controllers, next_handover: Instant::now() };
+
     loop {
         let reported = reporter.round().await;
         reporter.record_result(reported.as_ref().err());
+
         let interval = Duration::from_millis(failover.policy().heartbeat_interval_ms);
         match reported {
             Ok(()) => tokio::select! {
@@ -66,8 +68,10 @@ impl Reporter {
         };
         let from =
             Sender { group: self.broker.config.name.clone(), member: self.failover.member, incarnation };
+
         let is_retiring = *self.failover.retirement.borrow() == Retirement::Requested;
         let requested = self.heartbeat(from.clone()).await?.switchover;
+
         // Propose a change only after a successful heartbeat: a proposed addition counts towards acknowledgements until
         // the controllers respond.
         if let Some(SetChange { epoch, version, set, caught_up }) =
@@ -76,9 +80,11 @@ impl Reporter {
             let change = AlterSyncStateSet { from: from.clone(), epoch, version, set, level: caught_up };
             self.call(RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET, change.encode()).await?;
         }
+
         if is_retiring || (requested.is_some() && Instant::now() >= self.next_handover) {
             self.hand_over(from, requested.filter(|_| !is_retiring)).await?;
         }
+
         // A new controller leader holds no election until it has heard from the other members, so keep retrying.
         let can_try_again = || self.with_set(|set, now| !set.successors(now).is_empty()) == Some(true);
         if is_retiring && !(self.is_elected() && can_try_again()) {
@@ -106,12 +112,14 @@ impl Reporter {
     }
 
     async fn heartbeat(&mut self, from: Sender) -> Result<Arc<Assignment>, ControllerError> {
-        let (store, replica_state) = (&self.broker.store, self.failover.replica_state.borrow().clone());
+        let store = &self.broker.store;
+        let replica_state = self.failover.replica_state.borrow().clone();
         let history = history(store);
         let failing = disk_health::fault(&self.broker).is_some();
         let is_stopping = *self.failover.retirement.borrow() == Retirement::Done;
         let last_contact = self.broker.role.link().progress().state(Instant::now()).last_contact;
         let caught_up = self.failover.caught_up.load(Ordering::SeqCst);
+
         let heartbeat = Heartbeat {
             from,
             log: history.log_end(),
@@ -130,6 +138,7 @@ impl Reporter {
             has_room: store.has_room(0),
             wall_ms: clock::wall_ms().max(0) as u64,
         };
+
         let assignment = self.call(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await?;
         if self.failover.is_known_caught_up.swap(caught_up, Ordering::SeqCst) != caught_up {
             self.failover.assignment.send_modify(|_| ());
@@ -147,9 +156,11 @@ impl Reporter {
         if successors.is_empty() || disk_health::fault(&self.broker).is_some() {
             return Ok(());
         }
+
         let ranking = self.failover.assignment().map(|known| known.successors.clone()).unwrap_or_default();
         successors
             .sort_by_key(|member| ranking.iter().position(|ranked| ranked == member).unwrap_or(usize::MAX));
+
         let pause = Pause::begin(self.broker.clone(), self.failover.clone());
         if pause.drained().await {
             for to in successors {
@@ -161,6 +172,7 @@ impl Reporter {
                 }
             }
         }
+
         info!("switchover aborted: no other member was ready in time to become the master");
         self.next_handover = Instant::now() + self.broker.live.load().slave_timeout;
         Ok(())
@@ -174,8 +186,10 @@ impl Reporter {
             // These wait for the controllers' disks.
             _ => policy.lease_ms,
         });
+
         let sent = Instant::now();
         let response = Arc::new(self.controllers.call(&self.broker, code, body, request_timeout).await?);
+
         match self.failover.assignment() {
             Some(known) if is_stale(&known, &response) => return Ok(known),
             Some(known) if known.group == response.group => {}
@@ -185,6 +199,7 @@ impl Reporter {
                 info!(epoch = group.epoch, master, set = ?group.set, "new assignment from the controllers");
             }
         }
+
         self.apply_assignment(&response, sent);
         Ok(response)
     }
@@ -194,6 +209,7 @@ impl Reporter {
         let member = self.failover.member;
         self.failover.assignment.send_replace(Some((assignment.clone(), sent)));
         self.with_set(|set, _| set.on_assignment(assignment, sent));
+
         let (target_role, grant) = decide_target_role(member, assignment);
         self.broker.role.assign(target_role, grant);
         if target_role == TargetRole::Master {
@@ -202,15 +218,17 @@ impl Reporter {
         if let Some(time_ms) = assignment.group_time_ms {
             clock::on_group_time((time_ms + sent.elapsed().as_millis() as u64) as i64);
         }
+
         // After a restart the log that ends last wins, wherever it begins. Mark a replica that lacks old segments as
         // unclean, so that it is not a candidate.
         let lacks_segments = target_role != TargetRole::Master && self.broker.lacks_segments();
-        let recorded = match store.is_unclean() {
-            false if lacks_segments => blocking(|| store.mark_unclean()),
-            true if !lacks_segments && !assignment.group.unclean.contains(&member) => {
-                blocking(|| store.clear_unclean())
-            }
-            _ => Ok(()),
+        let is_unclean = store.is_unclean();
+        let recorded = if lacks_segments && !is_unclean {
+            blocking(|| store.mark_unclean())
+        } else if is_unclean && !lacks_segments && !assignment.group.unclean.contains(&member) {
+            blocking(|| store.clear_unclean())
+        } else {
+            Ok(())
         };
         if let Err(e) = recorded {
             warn!("write doubt.json: {e}");
@@ -230,6 +248,7 @@ impl Reporter {
         if *self.failover.last_error.borrow() == last_error {
             return;
         }
+
         match error {
             Some(e @ ControllerError::Rejected(_)) => warn!("controller request failed, retrying: {e}"),
             Some(e) => info!("controller request failed, retrying: {e}"),

@@ -21,6 +21,7 @@ pub async fn retire(broker: &Broker) {
     let was_master = broker.role.is_master();
     let slave_timeout = broker.live.load().slave_timeout;
     let election_timeout = Duration::from_millis(failover.policy().election_timeout_ms);
+
     let retired = async {
         if was_master && hand_over(broker, failover).await {
             let mut link = broker.role.link().changes();
@@ -31,6 +32,7 @@ pub async fn retire(broker: &Broker) {
         leave_set(broker, failover).await;
     };
     let _ = timeout(2 * election_timeout + slave_timeout, retired).await;
+
     let has_producers = was_master || failover.forwarded.load(Relaxed) > 0;
     if has_producers && broker.config.pod_ip.is_some() {
         let lingering = SERVICE_REDIRECT_WAIT.min(broker.config.drain_timeout);
@@ -70,6 +72,7 @@ async fn leave_set(broker: &Broker, failover: &Failover) {
                 || latest.group.set.len() <= latest.policy.min_in_sync
         })
     });
+
     tokio::select! {
         _ = is_out => {}
         _ = link.wait_for(|link| !link.connected) => {}

@@ -35,6 +35,7 @@ pub(super) fn decide_target(configured_ha: Option<&str>, state: &LinkState, own:
             known_from: "the name servers or the master",
         });
     }
+
     let (host, port) = configured_ha?.rsplit_once(':')?;
     let port = port.parse::<u16>().ok()?.checked_sub(1).filter(|port| *port > 0)?;
     Some(Target {

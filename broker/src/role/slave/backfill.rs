@@ -24,6 +24,7 @@ pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
     let MasterContext { broker, link, .. } = *master;
     let store = &broker.store;
     let size = broker.config.segment_bytes;
+
     loop {
         sleep(CHECK_INTERVAL).await;
         // Require space for one more segment, or retention would delete this one when the next is created.
@@ -49,6 +50,7 @@ async fn copy(master: &MasterContext<'_>, base: u64) -> io::Result<()> {
         .unwrap_or_default();
     let log = master.elected.ok_or_else(|| io::Error::other("it is not the elected master"))?;
     let epochs: Vec<_> = log.epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
+
     let mut at = base;
     let end = base + broker.config.segment_bytes;
     while at < end {
@@ -62,6 +64,7 @@ async fn copy(master: &MasterContext<'_>, base: u64) -> io::Result<()> {
         // Not on this task, which also carries the replication stream.
         spawn_blocking(move || store.write_older(base, from, &bytes)).await??;
     }
+
     let store = broker.store.clone();
     spawn_blocking(move || store.prepend(base, &master.dropped, &epochs)).await?
 }

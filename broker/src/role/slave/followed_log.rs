@@ -100,6 +100,7 @@ impl SlaveLog<'_> {
         let Some(history) = self.history else {
             return store.append_log(at, bytes, &mut |queue, tags_code| waiting.wake(queue, tags_code));
         };
+
         let mut at = at;
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -110,10 +111,12 @@ impl SlaveLog<'_> {
                 blocking(|| store.record_epoch(epoch)).map_err(failed)?;
                 self.recorded_epoch.store(epoch.epoch, Relaxed);
             }
+
             let (of_epoch, later) =
                 rest.split_at(next.map_or(rest.len(), |next| rest.len().min((next - at) as usize)));
             // Pulls are woken later, when the data is confirmed.
-            (at, rest) = (store.append_log(at, of_epoch, &mut |_, _| ())?, later);
+            at = store.append_log(at, of_epoch, &mut |_, _| ())?;
+            rest = later;
         }
         Ok(at)
     }
@@ -141,6 +144,7 @@ fn through_next_change(records: &[u8]) -> Option<usize> {
     static TOPIC: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(METADATA_TOPIC));
     // Fast path: there is rarely one, and a substring search rules it out.
     TOPIC.find(records)?;
+
     let mut len = 0;
     loop {
         let rest = records.get(len..)?;

@@ -28,6 +28,7 @@ impl JavaMaster {
         client: &Client,
     ) -> Result<(), SyncError> {
         self.save(broker)?;
+
         let asked_ms = broker.store.last_store_time();
         let mut settings = replica::settings(client).await?;
         let is_on = |name: &str| settings.get(name).is_some_and(|value| value == "true");
@@ -35,6 +36,7 @@ impl JavaMaster {
             replica::pops_to_log(client).await?;
         }
         sync_offsets(broker, link, client, MissingEntries::Remove).await?;
+
         let timers =
             if is_on("timerWheelEnable") { replica::timers(client).await? } else { Default::default() };
         settings.retain(|key, _| Position::needs_setting(key));
@@ -47,11 +49,13 @@ impl JavaMaster {
             offsets: broker.offsets.all().0,
             settings,
         };
+
         let obstacle = position.obstacle(&broker.config);
         if let Some(reason) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
             warn!("this slave could not take over: {reason}");
         }
         self.obstacle = obstacle;
+
         // Keep the pending position: a lagging slave would never reach the newest one.
         if self.pending.is_none() {
             self.pending = Some((position, replica::log_bounds(client).await?.end));

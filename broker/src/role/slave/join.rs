@@ -93,13 +93,14 @@ impl From<SyncError> for JoinError {
 }
 
 /// Joins a master. On success, the slave's log is a prefix of the master's and its tables match the master's.
-pub(super) async fn join(master: &MasterContext<'_>) -> Result<Joined, JoinError> {
-    let MasterContext { broker, link, target, .. } = *master;
-    let client = master.connect().await?;
+pub(super) async fn join(context: &MasterContext<'_>) -> Result<Joined, JoinError> {
+    let MasterContext { broker, link, target, .. } = *context;
+    let client = context.connect().await?;
     // Fetch the bounds before the tables, so that the tables include every change up to this offset.
     let mut bounds = replica::log_bounds(&client).await?;
     let master = exchange_identities(broker, link, &client).await?;
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
+
     blocking(|| apply::apply_pending(broker, link)).map_err(disk("apply the log's table changes"))?;
     let (dropped, elected) =
         master.gantry.as_ref().map(|it| (it.dropped.clone(), it.elected.as_ref())).unwrap_or_default();
@@ -119,7 +120,40 @@ pub(super) async fn join(master: &MasterContext<'_>) -> Result<Joined, JoinError
             return Err(JoinError::Rejected { kind: "mode", reason });
         }
     };
-    let local = own_log(broker, &client, bounds).await?;
+    align_log(context, &client, bounds).await?;
+
+    blocking(|| match kind {
+        Kind::Gantry => Position::remove(&broker.config),
+        Kind::Java if Position::exists(&broker.config) && !broker.store.is_empty_log() => Ok(()),
+        Kind::Java => Position { incomplete: true, ..Position::default() }.save(&broker.config),
+    })
+    .map_err(disk("record the kind of master"))?;
+    if kind == Kind::Java && broker.store.is_empty_log() {
+        seed_from_java(broker, link, &client, bounds).await?;
+    }
+
+    if elected.is_some() && link.applied.is_current() && link.local_offsets.is_empty() {
+        blocking(|| drop_deleted(broker, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
+    } else {
+        sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?;
+    }
+
+    link.on_master_begin(&broker.store, bounds.begin, elected.is_some());
+    if let Some(log) = elected {
+        let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
+        blocking(|| broker.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
+    }
+
+    let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(|| no_master(&client))?;
+    let absent = MissingEntries::for_master(master.gantry.as_ref());
+    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history, absent })
+}
+
+/// Checks that the local log can be continued from a master's, and discards what has to be replicated again.
+async fn align_log(master: &MasterContext<'_>, client: &Client, bounds: LogBounds) -> Result<(), JoinError> {
+    let MasterContext { broker, link, target, .. } = *master;
+    let local = own_log(broker, client, bounds).await?;
+
     match decide_join(local, MasterLog { begin: bounds.begin, end: bounds.end }) {
         Join::Continue => {
             // Truncate at a hole and replicate the rest again, which the master is now known to have.
@@ -138,28 +172,7 @@ pub(super) async fn join(master: &MasterContext<'_>) -> Result<Joined, JoinError
         }
         Join::Reject { why: reason } => return Err(JoinError::Rejected { kind: "logs", reason }),
     }
-    blocking(|| match kind {
-        Kind::Gantry => Position::remove(&broker.config),
-        Kind::Java if Position::exists(&broker.config) && !broker.store.is_empty_log() => Ok(()),
-        Kind::Java => Position { incomplete: true, ..Position::default() }.save(&broker.config),
-    })
-    .map_err(disk("record the kind of master"))?;
-    if kind == Kind::Java && broker.store.is_empty_log() {
-        seed_from_java(broker, link, &client, bounds).await?;
-    }
-    if elected.is_some() && link.applied.is_current() && link.local_offsets.is_empty() {
-        blocking(|| drop_deleted(broker, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
-    } else {
-        sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?;
-    }
-    link.on_master_begin(&broker.store, bounds.begin, elected.is_some());
-    if let Some(log) = elected {
-        let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
-        blocking(|| broker.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
-    }
-    let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(|| no_master(&client))?;
-    let absent = MissingEntries::for_master(master.gantry.as_ref());
-    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history, absent })
+    Ok(())
 }
 
 /// Returns a function that wraps the I/O error of an operation on the slave's disk.
@@ -201,6 +214,7 @@ pub(super) async fn exchange_identities(
         }
         other => other?,
     };
+
     if master.ha_address.is_none() {
         return Err(if broker.failover.is_some() { JoinError::NotMaster } else { no_master(client) });
     }
@@ -216,6 +230,7 @@ pub(super) async fn exchange_identities(
         );
         return Err(JoinError::Rejected { kind: "identity", reason });
     }
+
     let claim = master.gantry.as_ref().and_then(|gantry| gantry.claim.as_deref());
     if let Some(claim) = claim.filter(|claim| broker.archive.record().conflicts_with(claim)) {
         let reason = format!(
@@ -239,11 +254,13 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
     if broker.failover.is_some() {
         return Ok(own);
     }
+
     let disk = |e| JoinError::Disk { operation: "read the last record", source: io::Error::other(e) };
     let Some((at, record)) = blocking(|| store.last_record()).map_err(disk)? else { return Ok(own) };
     if at < master.begin || own.end > master.end {
         return Ok(own);
     }
+
     let master_record = replica::record_at(client, at).await?;
     own.tail_matches = match master_record {
         Some(master_record) => Some(master_record == record),
@@ -267,10 +284,12 @@ async fn seed_from_java(
     if master.begin > 0 || master.end == 0 {
         return Ok(());
     }
+
     let first = replica::record_at(client, 0).await?.ok_or_else(|| JoinError::Rejected {
         kind: "first record",
         reason: format!("the master at {} does not return the first record of its log", client.addr()),
     })?;
+
     let waiting = &broker.suspended_pulls;
     let appended = blocking(|| broker.store.append_log(0, &first, &mut |q, tags| waiting.wake(q, tags)));
     match appended {

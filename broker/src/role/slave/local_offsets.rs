@@ -43,6 +43,7 @@ impl LocalOffsets {
         if inner.table.len() >= MAX_KEYS && !inner.table.contains_key(&key) {
             return false;
         }
+
         inner.table.entry(key.clone()).or_default().insert(queue, offset);
         inner.dirty.insert(key);
         commit();
@@ -120,11 +121,13 @@ impl LocalOffsets {
                 })
                 .collect()
         };
+
         let written = journal.append(changed.iter().map(|(k, v)| (k.as_str(), v.as_ref())));
         if written.is_err() {
             self.inner.lock().dirty.extend(changed.into_iter().map(|(k, _)| k));
             return written;
         }
+
         let live = self.inner.lock().table.len();
         if journal.is_stale(live) { journal.rewrite(&self.all()) } else { Ok(()) }
     }

@@ -38,6 +38,7 @@ pub(super) async fn poll_loop(
     let MasterContext { broker, link, target, .. } = *master;
     let mut lag = Lag::new(broker, link, joined);
     let mut in_sync = lag.update_readiness();
+
     let every = |period| {
         let mut ticks = interval(period);
         ticks.reset();
@@ -49,19 +50,22 @@ pub(super) async fn poll_loop(
     let mut tables = every(tables);
     let mut pushes = every(PUSH_INTERVAL);
     let mut positions = every(PROBE_INTERVAL);
+
     let mut java = JavaMaster::default();
     let mut last_error = None;
     loop {
         if in_sync {
             logger.on_caught_up();
         }
+
         let result = tokio::select! {
             () = lag.caught_up() => {
                 in_sync = lag.on_caught_up();
-                match in_sync {
-                    true => Ok(()),
+                if in_sync {
+                    Ok(())
+                } else {
                     // Catching up took too long, and the master's log has grown since.
-                    false => lag.probe(master).await.map(|now| in_sync = now),
+                    lag.probe(master).await.map(|now| in_sync = now)
                 }
             }
             _ = probes.tick() => lag.probe(master).await.map(|now| in_sync = now),
@@ -69,6 +73,7 @@ pub(super) async fn poll_loop(
             _ = positions.tick(), if joined.kind == Kind::Java => master.poll_position(&mut java).await,
             _ = pushes.tick(), if !link.local_offsets.is_empty() => master.poll_offsets(joined.absent).await,
         };
+
         match result {
             Ok(()) => last_error = None,
             Err(PollError::Unreachable(e)) => debug!("request to the master failed: {e}"),
@@ -202,6 +207,7 @@ impl<'a> Lag<'a> {
         // Take the time first: the response describes a later moment.
         let now = Instant::now();
         let master = checked_log_bounds(self.broker, &client).await?;
+
         self.sync.on_report(self.broker.store.written());
         self.sync.on_written(master.end, now);
         self.link.progress().on_master_end(master.end);
@@ -209,6 +215,7 @@ impl<'a> Lag<'a> {
         if self.broker.store.written() < master.end {
             self.target_end.get_or_insert(master.end);
         }
+
         Ok(self.update_readiness())
     }
 
@@ -217,6 +224,7 @@ impl<'a> Lag<'a> {
         let max_lag = self.broker.live.load().max_slave_lag;
         let behind = self.sync.caught_up_at().unwrap_or(self.since).elapsed();
         let in_sync = self.sync.caught_up_at().is_some() && behind < max_lag;
+
         let not_ready = (!in_sync).then(|| {
             format!(
                 "behind the master for {} s, the limit is {} s (haMaxTimeSlaveNotCatchup)",

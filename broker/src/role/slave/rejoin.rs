@@ -39,6 +39,7 @@ pub(super) async fn rejoin(
         EpochError::Io(e) => disk("promise the epoch")(e),
         _ => JoinError::NotMaster,
     })?;
+
     let epochs = log.epochs.iter().map(|&(epoch, begin)| Epoch { epoch, begin }).collect();
     let own = history(store);
     let master = History { begin: log.begin, end: log.end, epochs };
@@ -52,6 +53,7 @@ pub(super) async fn rejoin(
             "acknowledged messages are lost: the new master lacks them; they are kept in the directory set-aside"
         );
     }
+
     let Rejoin::Truncate(common) = decide_rejoin(&own, &master) else {
         if !store.is_empty_log() {
             warn!(from = master.begin, "discarding the local log: it does not overlap with the master's");
@@ -62,6 +64,7 @@ pub(super) async fn rejoin(
         broker.archive.on_new_master(store);
         return Ok(master);
     };
+
     let differs = unverified_difference(broker, link, client, &own, common).await?;
     let suspect = store.first_hole().into_iter().chain(differs).filter(|at| *at >= master.begin);
     let to = blocking(|| store.intact_end(suspect.fold(common, u64::min))).map_err(disk("read the log"))?;
@@ -73,6 +76,7 @@ pub(super) async fn rejoin(
             return Err(JoinError::NotMaster);
         }
     }
+
     // A former master may have deleted a topic without replicating the deletion.
     let unknown = store
         .dropped()
@@ -80,6 +84,7 @@ pub(super) async fn rejoin(
         .filter(|(topic, end)| *end > master.begin && dropped.get(topic).is_none_or(|remote| remote < end));
     let undone_from = unknown.map(|(_, end)| end).min();
     blocking(|| truncate_log(broker, link, to, undone_from, kind)).map_err(disk("truncate the log"))?;
+
     broker.archive.on_new_master(store);
     failover.truncated_bytes.fetch_add(own.end - to, Relaxed);
     Ok(master)
@@ -95,6 +100,7 @@ async fn unverified_difference(
     end: u64,
 ) -> Result<Option<u64>, JoinError> {
     let Some(from) = broker.store.opened().unverified.filter(|_| link.joins() == 0) else { return Ok(None) };
+
     let mut at = from;
     let end = end.min(broker.store.opened().end);
     while at < end {
@@ -105,6 +111,7 @@ async fn unverified_difference(
         };
         let local = blocking(|| broker.store.read_verified(at..at + remote.len() as u64));
         let local = local.map_err(disk("read the log"))?;
+
         if !remote.starts_with(&local) {
             warn!(from, "the end of the log differs from the master's, and is copied again");
             return Ok(Some(from));
@@ -132,12 +139,14 @@ pub(crate) fn truncate_log(
     if loses_more || link.applied.is_in_tables(to) || apply::changes_tables_from(broker, to) {
         link.applied.set_current(false);
     }
+
     store.set_aside(to, kind)?;
     let moved = store.truncate_undoing(to, undone_from.unwrap_or(u64::MAX)).map_err(io::Error::other)?;
     moved.iter().for_each(|queue| broker.suspended_pulls.wake_all(queue));
     if to == written {
         return Ok(());
     }
+
     // Rewind the applied position, or the new master's changes at the same offsets would be skipped.
     apply::apply_pending(broker, link)?;
     broker.persist_offsets()

@@ -80,6 +80,7 @@ pub(super) async fn sync_all(
         sync_offsets(broker, link, client, absent).await?,
         sync_users(broker, link, client, absent).await?,
     ];
+
     if synced == [SyncOutcome::Applied; 4] {
         link.applied.set_synced_to(end);
         link.applied.set_current(true);
@@ -126,6 +127,7 @@ async fn sync_topics(
         if link.applied.changes(Table::Topics) != before {
             continue;
         }
+
         let (local, _) = broker.topics.all();
         let system_topics = broker.topics.system_names();
         let remote: BTreeMap<_, _> = fetched
@@ -136,6 +138,7 @@ async fn sync_topics(
         let difference = decide_difference(&local, remote, |name| {
             absent == MissingEntries::Keep || broker.topics.is_system(name)
         });
+
         return Ok(blocking(|| {
             dropped.map_or(Ok(()), |dropped| drop_deleted(broker, dropped))?;
             for topic in &difference.remove {
@@ -145,6 +148,7 @@ async fn sync_topics(
                 }
                 broker.changed.notify_one();
             }
+
             broker.topics.put_all(difference.put, now_ms())?;
             if broker.topics.all().1 != fetched.data_version {
                 broker.topics.set_version(fetched.data_version);
@@ -169,11 +173,13 @@ async fn sync_groups(
         if link.applied.changes(Table::Groups) != before {
             continue;
         }
+
         let (local, _) = broker.groups.all();
         let version = fetched.data_version;
         let difference = decide_difference(&local, fetched.into_groups(), |name| {
             absent == MissingEntries::Keep || SYSTEM_GROUPS.contains(&name)
         });
+
         return Ok(blocking(|| {
             for group in &difference.remove {
                 broker.groups.remove(group, now_ms())?;
@@ -208,6 +214,7 @@ async fn sync_users(
             }
             response => response?.map(|all| all.users),
         };
+
         if link.applied.changes(Table::Users) == before {
             // For duplicate names the later entry wins, which is the master's.
             let kept = if absent == MissingEntries::Keep { broker.users.all() } else { Vec::new() };
@@ -226,6 +233,7 @@ async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<Store
     if keys.is_empty() {
         return Ok(None);
     }
+
     let listed = tokio::try_join!(
         users::list_users(client, replica::TIMEOUT),
         users::list_acls(client, replica::TIMEOUT)
@@ -234,6 +242,7 @@ async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<Store
         Err(e) if e.response_code().is_some() => return Ok(None),
         listed => listed?,
     };
+
     let acls: BTreeMap<_, _> = acls.iter().map(|acl| (&acl.subject, acl)).collect();
     let stored = all.iter().filter(|user| !configured.contains(&user.username)).filter_map(|user| {
         StoredUser::from_wire(user, acls.get(&acl::subject(&user.username)).copied(), &keys)
@@ -262,6 +271,7 @@ pub(super) async fn sync_offsets(
         if link.applied.changes(Table::Offsets) != before {
             continue;
         }
+
         let deleted = broker
             .offsets
             .all()
