@@ -17,7 +17,7 @@ use crate::plan::outcome::Outcome;
 use crate::plan::scale_in::Progress;
 use crate::plan::topology::expected_store;
 use crate::resources::endpoints::endpoints;
-use crate::status::conditions::{conditions, security};
+use crate::status::conditions::{View, conditions, security};
 use crate::status::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
 
 mod archive;
@@ -74,8 +74,14 @@ pub(crate) fn status(
     let ready = observed_members.name_servers.ready().count();
     let lossy_failover = failover::lossy_failover(desired, outcome);
     let archive = archive::status(desired, outcome);
-    let conditions =
-        conditions(desired, observed_members, outcome, &groups, lossy_failover.as_ref(), archive.as_ref());
+    let conditions = conditions(&View {
+        desired,
+        observed_members,
+        outcome,
+        groups: &groups,
+        lossy: lossy_failover.as_ref(),
+        archive: archive.as_ref(),
+    });
 
     let version = &desired.effective.version;
     let before = &observed.cluster.status;

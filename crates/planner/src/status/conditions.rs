@@ -21,15 +21,8 @@ mod redundant;
 pub(crate) mod security;
 
 /// Returns all conditions. A condition whose status is unchanged keeps its transition time.
-pub(crate) fn conditions(
-    desired: &Desired,
-    observed_members: &ObservedMembers,
-    outcome: &Outcome,
-    groups: &[GroupStatus],
-    lossy: Option<&LastFailover>,
-    archive: Option<&ArchiveStatus>,
-) -> Vec<Condition> {
-    let view = View { desired, observed_members, outcome, groups, lossy, archive };
+pub(super) fn conditions(view: &View) -> Vec<Condition> {
+    let View { desired, outcome, .. } = *view;
     let mut all = vec![
         ("SpecAccepted", view.spec_accepted()),
         ("Ready", view.ready()),
@@ -72,13 +65,14 @@ pub(crate) fn conditions(
     conditions
 }
 
-struct View<'a, 'b> {
-    desired: &'a Desired<'b>,
-    observed_members: &'a ObservedMembers<'b>,
-    outcome: &'a Outcome,
-    groups: &'a [GroupStatus],
-    lossy: Option<&'a LastFailover>,
-    archive: Option<&'a ArchiveStatus>,
+/// The state from which the conditions are derived.
+pub(super) struct View<'a, 'b> {
+    pub(super) desired: &'a Desired<'b>,
+    pub(super) observed_members: &'a ObservedMembers<'b>,
+    pub(super) outcome: &'a Outcome,
+    pub(super) groups: &'a [GroupStatus],
+    pub(super) lossy: Option<&'a LastFailover>,
+    pub(super) archive: Option<&'a ArchiveStatus>,
 }
 
 impl View<'_, '_> {
