@@ -71,6 +71,7 @@ impl Mqtt {
         if !catalog.role.is_master() {
             return Ok(Some(0));
         }
+
         let name = &catalog.config.name;
         self.with_state(catalog, |_, state| {
             state.sessions().filter_map(|session| queries::first_unread(session, name)).min()
@@ -98,6 +99,7 @@ impl Mqtt {
             *cache = Cache::default();
             return Err(master_only_error());
         }
+
         if cache.loaded.as_ref().is_none_or(|(loaded_in, _)| *loaded_in != generation) {
             if let Some((_, reason)) = cache.failure.as_ref().filter(|(at, _)| at.elapsed() < REPLAY_INTERVAL)
             {
@@ -109,6 +111,7 @@ impl Mqtt {
                 Err(e) => return Err(cache.fail(format!("read the MQTT journal: {e}"))),
             }
         }
+
         let (_, state) = cache.loaded.as_mut().expect("loaded above");
         f(generation, state).map_err(|reason| cache.fail(reason))
     }

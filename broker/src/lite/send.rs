@@ -38,6 +38,7 @@ pub fn send(
     let received_at = Instant::now();
     let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
+
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send =
         send_message::prepare(broker, address, peer, frame, &mut LastTopic::admitting_lite(), &mut batch);
@@ -46,11 +47,13 @@ pub fn send(
         SendError::NoTopic | SendError::Lite => append_error(None),
     })?;
     let names = lite_topics(broker, &request, frame.body).map_err(ResponseError::illegal_message)?;
+
     let context = &broker.lite_context();
     let share = tenant::share_of_send(broker, frame, &request.topic);
     let (stored, ack_condition) = with_state(context, |state| {
         store(broker, state, &request.topic, &names, share, &mut batch, received_at)
     })?;
+
     let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     Ok(HandlerResult::fields(OwnedReply { broker: broker.clone(), address, send, stored })
         .defer_until(ack_condition))
@@ -65,6 +68,7 @@ fn lite_topics<'a>(
     if !request.batch {
         return Ok(vec![lite_topic(broker, &request.properties)?]);
     }
+
     let items =
         std::iter::successors(message::next_batch_item(body), |(_, rest)| message::next_batch_item(rest));
     items.map(|(item, _)| lite_topic(broker, item.properties)).collect()
@@ -75,6 +79,7 @@ fn lite_topic<'a>(broker: &Broker, text: &'a str) -> Result<Option<&'a str>, Str
         return Ok(None);
     };
     checks::name(name)?;
+
     let delays = |(key, value)| match key {
         names::DELAY => value != "0",
         key => [names::TIMER_DELAY_MS, names::TIMER_DELAY_SEC, names::TIMER_DELIVER_MS].contains(&key),
@@ -82,6 +87,7 @@ fn lite_topic<'a>(broker: &Broker, text: &'a str) -> Result<Option<&'a str>, Str
     if properties::reserved(text).transaction || properties::entries(text).any(delays) {
         return Err(format!("a message for lite topic [{name}] cannot be delayed or part of a transaction"));
     }
+
     let limit = MAX_PROPERTIES.saturating_sub(ADDED_PROPERTIES + broker.extra_properties.len());
     if text.len() > limit {
         return Err(format!(
@@ -103,6 +109,7 @@ fn store(
 ) -> Result<(Vec<Stored>, Option<AckCondition>), ResponseError> {
     let context = &broker.lite_context();
     let distinct: BTreeSet<&str> = names.iter().flatten().copied().collect();
+
     // End deleted lite topics first, so that a new message does not restore the messages of a deleted parent.
     let is_deleted = |name: &&str| {
         state.directory.find(parent, name).is_some_and(|topic| topic.is_deleted(&context.store, parent))

@@ -33,6 +33,7 @@ pub fn control(
     if body.subscription_set.is_empty() {
         return Err(illegal("subscriptionSet is empty"));
     }
+
     for entry in &body.subscription_set {
         let action = entry.action.ok_or_else(|| illegal("a subscription has no action"))?;
         checks::id("clientId", &entry.client_id)?;
@@ -40,6 +41,7 @@ pub fn control(
             checks::name(name).map_err(ResponseError::invalid)?;
         }
         let config = checks::bound_group(context, &entry.group, &entry.topic)?;
+
         with_state(context, |State { directory, groups }| {
             let change = admit(context, groups, &config, entry, action)?;
             let group = groups.get(&config);
@@ -47,6 +49,7 @@ pub fn control(
                 let bytes = directory.len_of(&entry.topic) * INBOX_ENTRY_BYTES;
                 context.budgets.memory.resize(&mut group.wildcard_memory, bytes)?;
             }
+
             group.holder = Tenant::holder_of_new(&config.group_name);
             apply(context, directory, group, peer, entry, action, &change);
             for (name, option) in decide_seeks(&config, entry, &change) {
@@ -55,6 +58,7 @@ pub fn control(
             Ok(())
         })?;
     }
+
     Ok(HandlerResult::success())
 }
 
@@ -82,6 +86,7 @@ fn admit(
     };
     let change = group.subscriptions.decide(&entry.client_id, action, names, group.binding.exclusive);
     let joins = action != LiteAction::CompleteRemove && !group.clients.contains_key(entry.client_id.as_str());
+
     let limit = context.config.max_lite_subscriptions;
     let decide = |count: fn(&Group) -> usize, growth| {
         let held = || {
@@ -92,6 +97,7 @@ fn admit(
         };
         remoting::shares::decide(limit, groups.sum(count), held, growth)
     };
+
     let subscriptions = decide(|group| group.subscriptions.len(), change.growth());
     if let Err(exceeded) = subscriptions.and(decide(|group| group.clients.len(), joins.into())) {
         let reason = budget::explain(exceeded);
@@ -118,16 +124,20 @@ fn apply(
         group.remove_unused_inbox(&id);
         return;
     }
+
     if group.binding.wildcard && group.clients.is_empty() {
         group.inbox(&id).pending = directory.of(&entry.topic).map(|(name, _)| name.clone()).collect();
     }
+
     let client = group.clients.entry(id.clone()).or_default();
     (client.mailbox, client.tenant, client.renewed_ms) = (peer.mailbox.clone(), Tenant::current(), now_ms());
+
     for (other_client, name) in &change.evicted {
         group.unsubscribe(other_client, name);
         notify(context, group, &entry.group, other_client, name);
     }
     change.denied.iter().for_each(|name| notify(context, group, &entry.group, &id, name));
+
     change.added.iter().for_each(|name| group.subscriptions.add(&id, name));
     let inbox = group.inbox(&id);
     inbox.pending.extend(change.added.iter().cloned());
@@ -138,6 +148,7 @@ fn apply(
 /// triggers another.
 fn notify(context: &LiteContext<'_>, group: &Group, group_name: &str, id: &str, name: &str) {
     let Some(client) = group.clients.get(id) else { return };
+
     let header = NotifyUnsubscribeLite {
         lite_topic: name.into(),
         consumer_group: group_name.into(),
@@ -145,6 +156,7 @@ fn notify(context: &LiteContext<'_>, group: &Group, group_name: &str, id: &str, 
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::NOTIFY_UNSUBSCRIBE_LITE.0, 0).oneway();
     let encode = |out: &mut Vec<u8>| frame::encode(out, &head, &header, b"");
+
     // A gRPC client may have subscribed through another proxy than the one that has its telemetry stream.
     if context.clients.send_to_consumer(group_name, id, encode).is_none() {
         client.mailbox.send(encode);
@@ -159,6 +171,7 @@ fn decide_seeks<'a>(
 ) -> Vec<(&'a str, &'a OffsetOption)> {
     let is_set =
         |key| config.attributes.get(key).is_some_and(|value: &String| value.eq_ignore_ascii_case("true"));
+
     let mut seeks = Vec::new();
     if is_set("lite.sub.reset.offset.exclusive") {
         seeks.extend(change.evicted.iter().map(|(_, name)| (&**name, &FROM_FIRST)));
@@ -194,6 +207,7 @@ fn seek(
         // RocketMQ ignores a timestamp too.
         (Some(OffsetKind::Policy | OffsetKind::Timestamp) | None, _) => return Ok(()),
     };
+
     offsets::check_room(context, &entry.group, topic)?;
     offsets::commit(context, &entry.group, topic, wanted.max(topic.first()).min(topic.confirmed()));
     group.queue_states.remove(name);

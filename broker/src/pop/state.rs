@@ -90,12 +90,14 @@ impl PopState {
             deletions: Mutex::default(),
             times_checked: 0.into(),
         };
+
         for ((topic, group, id), mut queue_state) in saved {
             let Some(queue) =
                 catalog.topics.get(&topic).and_then(|_| catalog.store.queue_or_create(&topic, id))
             else {
                 continue;
             };
+
             let published = catalog.offsets.get(&group, &topic, id as i32);
             queue_state.skip_to(start_at(catalog, &queue, published));
             pop_state.on_delivered(&group, queue_state.in_flight());
@@ -114,6 +116,7 @@ impl PopState {
         if self.is_empty() || self.generation != catalog.store.role_generation() {
             return Ok(());
         }
+
         self.all().iter().for_each(|subscription| subscription.publish(catalog, safe));
         self.write(catalog, &mut journal, self.all())?;
         // A subscription without other references cannot be locked, so this does not block.
@@ -152,6 +155,7 @@ impl PopState {
             deletions.push_front((group.to_owned(), now_ms()));
             deletions.truncate(MAX_DELETIONS);
         }
+
         let mut affected = self.all();
         affected.retain(|subscription| scope.covers(subscription));
         for subscription in &affected {
@@ -160,6 +164,7 @@ impl PopState {
         if affected.is_empty() {
             return change(Ok(()));
         }
+
         let changed =
             change(self.write(catalog, &mut journal, affected.clone()).map(|()| catalog.store.flush_now()));
         affected.iter().for_each(|subscription| polling.wake(subscription.origin(), &subscription.group));
@@ -237,6 +242,7 @@ impl PopState {
             };
             shares.add(holder, state.in_flight());
         }
+
         let counted = shares.used();
         *self.shares.lock() = shares;
         self.in_flight.fetch_add(counted.wrapping_sub(before), Relaxed)

@@ -136,6 +136,7 @@ impl Subscription {
     pub fn fill(&self, catalog: &Catalog, queues: u32, start: Start) -> Result<bool, ResponseError> {
         let mut state = self.reconciled(catalog);
         state.tenant = Tenant::current();
+
         // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
         let start = if start != Start::First && self.is_new(catalog, &state) { start } else { Start::First };
         match start {
@@ -148,6 +149,7 @@ impl Subscription {
                 return Err(ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark));
             }
         }
+
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
         crate::tables::limits::check_offsets(
             catalog,
@@ -156,6 +158,7 @@ impl Subscription {
             missing.iter().map(|id| *id as i32),
         )
         .map_err(|error| ResponseError::failed(error.remark))?;
+
         for queue in missing.into_iter().filter_map(|id| catalog.store.queue_or_create(&self.topic, id)) {
             let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
             let offset = match start {
@@ -166,6 +169,7 @@ impl Subscription {
             };
             state.slots.insert(queue.id, Slot::new(queue, QueueState::new(offset), published));
         }
+
         Ok(start != Start::First)
     }
 
@@ -184,6 +188,7 @@ impl Subscription {
             }
             slot.pending.get_or_insert(now);
         }
+
         if !moved.is_empty() {
             let key = offsets::key(&self.topic, &self.group);
             Tenant::scope(state.tenant.clone(), || catalog.offsets.put(&key, moved));
@@ -196,6 +201,7 @@ impl Subscription {
         let key = |id| (self.topic.clone(), self.group.clone(), id);
         let mut rows: Vec<Row> =
             std::mem::take(&mut state.removed).into_iter().map(|id| (key(id), Change::Gone)).collect();
+
         for (id, slot) in &mut state.slots {
             let change = if std::mem::replace(&mut slot.is_saved, true) && !is_snapshot {
                 slot.queue_state.take_delta().map(Change::Part)
