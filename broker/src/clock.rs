@@ -133,7 +133,8 @@ impl Guard {
         let has_lasted = monotonic >= self.contradicted_until.max(since + SETTLE_MS);
 
         if agree(offset, self.offset) || has_lasted {
-            (self.offset, self.jump) = (offset, None);
+            self.offset = offset;
+            self.jump = None;
         } else {
             self.jump = Some((offset, since));
         }
@@ -149,7 +150,8 @@ impl Guard {
         }
 
         if agree(wall, group) {
-            (self.offset, self.contradicted_until) = (wall - monotonic, 0);
+            self.offset = wall - monotonic;
+            self.contradicted_until = 0;
             return;
         }
 

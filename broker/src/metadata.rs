@@ -132,7 +132,8 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
         let text = serde_json::value::to_raw_value(&change)?;
         if !gathered.is_empty() && bytes + text.get().len() > MAX_BODY {
             bodies.push(serde_json::to_vec(&Body { v: VERSION, changes: gathered })?);
-            (gathered, bytes) = (Vec::new(), 0);
+            gathered = Vec::new();
+            bytes = 0;
         }
         bytes += text.get().len();
         gathered.push(text);

@@ -185,7 +185,8 @@ fn register_sampled(metrics: &Metrics, broker: &Arc<Broker>) {
     let broker = broker.clone();
     let sampler = Mutex::new(Sampler::<Sample>::default());
     metrics.families(move |out| {
-        let (mut sampler, measured) = (sampler.lock(), broker.clone());
+        let mut sampler = sampler.lock();
+        let measured = broker.clone();
         let sample = sampler.sample(SAMPLE_TIMEOUT, move |previous| Sample::take(&measured, previous));
 
         out.set_common_labels(&[("broker", &broker.config.name)]);

@@ -118,7 +118,7 @@ impl Condition {
             Condition::Between { parts, not } => {
                 let [value, low, high] = &**parts;
                 let value = value.value(found)?;
-                let bounds = if not {
+                let bounds = if *not {
                     [(Relation::Less, low), (Relation::Greater, high)]
                 } else {
                     [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)]

@@ -366,7 +366,8 @@ impl<'t> Parser<'t> {
             return Err(FilterError::new(self.text, &(start..end), expected_token_hint(rest)));
         };
 
-        (self.token, self.span) = (token, start..start + length);
+        self.token = token;
+        self.span = start..start + length;
         Ok(())
     }
 }

@@ -172,9 +172,9 @@ pub fn prepare(
 
     if request.batch {
         let record = NewRecord { more_properties: &broker.batch_properties, ..record };
-        push_batch(queue, record, batch, &mut pending)?
+        push_batch(queue, record, batch, &mut pending)?;
     } else {
-        push_one(broker, frame, queue, record, batch, &mut pending)?
+        push_one(broker, frame, queue, record, batch, &mut pending)?;
     }
 
     if pending.expects_reply {

@@ -130,7 +130,9 @@ fn apply(
     }
 
     let client = group.clients.entry(id.clone()).or_default();
-    (client.mailbox, client.tenant, client.renewed_ms) = (peer.mailbox.clone(), Tenant::current(), now_ms());
+    client.mailbox = peer.mailbox.clone();
+    client.tenant = Tenant::current();
+    client.renewed_ms = now_ms();
 
     for (other_client, name) in &change.evicted {
         group.unsubscribe(other_client, name);

@@ -91,10 +91,8 @@ impl Subscriptions {
     }
 
     pub fn remove(&mut self, client: &str, topic: &str) {
-        let (Some(topics), Some(clients)) = (self.by_client.get_mut(client), self.by_topic.get_mut(topic))
-        else {
-            return;
-        };
+        let Some(topics) = self.by_client.get_mut(client) else { return };
+        let Some(clients) = self.by_topic.get_mut(topic) else { return };
 
         self.len -= usize::from(topics.remove(topic));
         clients.retain(|other| &**other != client);

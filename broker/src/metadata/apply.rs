@@ -170,7 +170,8 @@ fn apply_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) -> io:
         link.inspect(|link| link.applied.set_current(false));
         Decoded::default()
     });
-    if let (Some(unknown), Some(link)) = (decoded.unknown, link)
+    if let Some(unknown) = decoded.unknown
+        && let Some(link) = link
         && link.applied.is_first_unknown()
     {
         warn!("skipping metadata changes that this version does not support, upgrade this broker: {unknown}");

@@ -44,7 +44,8 @@ impl Rates {
     /// Records the current totals. Call it every 10 s. `now_ms` is the wall clock.
     pub fn sample(&self, now: Instant, now_ms: i64) {
         let [put, got, ..] = self.totals();
-        let (mut days, day) = (self.days.lock(), now_ms.div_euclid(86_400_000));
+        let mut days = self.days.lock();
+        let day = now_ms.div_euclid(86_400_000);
         // The broker already serves requests before the first sample, and those messages belong to today.
         if days.day.replace(day).is_some_and(|previous| previous != day) {
             days.yesterday = std::mem::replace(&mut days.today, [put, got]);

@@ -41,7 +41,10 @@ impl<T: Send + Sync + 'static> Sampler<T> {
 
     fn wait(&mut self, timeout: Duration) {
         match self.running.as_ref().map(|(_, receiver)| receiver.recv_timeout(timeout)) {
-            Some(Ok(result)) => (self.latest, self.running) = (Arc::new(result), None),
+            Some(Ok(result)) => {
+                self.latest = Arc::new(result);
+                self.running = None;
+            }
             Some(Err(RecvTimeoutError::Disconnected)) => self.running = None,
             Some(Err(RecvTimeoutError::Timeout)) | None => {}
         }

@@ -284,7 +284,7 @@ impl Decision<'_> {
         let old = self.state.session(id);
         let adapted = renamed::adapt(&old.state, self.broker_name);
         if adapted.is_none() && (&old.key, &old.login) == (&new.key, &new.login) {
-            self.change(Change::SetPresence { id, presence: new.presence })
+            self.change(Change::SetPresence { id, presence: new.presence });
         } else {
             let row = Box::new(Session { state: adapted.unwrap_or_else(|| old.state.clone()), ..new });
             self.change(Change::PutSession { id, row });

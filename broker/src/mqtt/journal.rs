@@ -118,7 +118,8 @@ pub(super) fn commit<T>(
             if let Some(e) = append(broker, &mut batch, Instant::now()).failure {
                 return Err(e.to_string());
             }
-            (state.place.offset, state.has_appended) = (changes.next(), true);
+            state.place.offset = changes.next();
+            state.has_appended = true;
         }
 
         broker.mqtt.wills.fetch_add(output.wills, Relaxed);
@@ -240,9 +241,8 @@ pub(super) fn recorded_base(store: &Store) -> io::Result<Option<u64>> {
 /// Rebuilds the state. Blocks on disk I/O.
 pub(super) fn replay(store: &Store) -> io::Result<State> {
     let mut replay = Replay { store, state: State::default(), last: None, partial: None };
-    let (Some(queue), Some(base)) = (store.queue(MQTT_JOURNAL_TOPIC, CHANGES), recorded_base(store)?) else {
-        return Ok(replay.state);
-    };
+    let Some(queue) = store.queue(MQTT_JOURNAL_TOPIC, CHANGES) else { return Ok(replay.state) };
+    let Some(base) = recorded_base(store)? else { return Ok(replay.state) };
 
     let started = Instant::now();
     let first = queue.bounds().0;
@@ -270,7 +270,8 @@ pub(super) fn replay(store: &Store) -> io::Result<State> {
                     offset = first.queue_offset,
                     "a record of the MQTT journal is skipped, and its changes are lost: {e}"
                 );
-                (next, replay.partial) = (first.queue_offset + 1, None);
+                next = first.queue_offset + 1;
+                replay.partial = None;
                 continue;
             }
             read => read.map_err(io::Error::other)?,

@@ -48,7 +48,7 @@ struct List {
     /// The queues of the first `resolved` topics, as of these versions of the topic table and of the published topics.
     queues: Queues,
     resolved: usize,
-    versions: (u64, u64),
+    versions: Versions,
     used_at: Instant,
     /// The number of the last request that may wait, and its handle.
     waiting: u64,
@@ -119,25 +119,32 @@ impl Lists {
     }
 }
 
+/// The versions of the tables from which a list's queues were resolved.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Versions {
+    /// Generation of the topic table.
+    topics: u64,
+    /// Version of the set of published topics, or 0 if the list does not include them.
+    published: u64,
+}
+
 impl List {
     fn new() -> List {
-        let (topics, bytes, has_published_topics, queues, resolved, versions, waiting, waker) =
-            Default::default();
         List {
-            topics,
-            bytes,
-            has_published_topics,
-            queues,
-            resolved,
-            versions,
+            topics: Vec::new(),
+            bytes: 0,
+            has_published_topics: false,
+            queues: Queues::default(),
+            resolved: 0,
+            versions: Versions::default(),
             used_at: Instant::now(),
-            waiting,
-            waker,
+            waiting: 0,
+            waker: None,
         }
     }
 
     /// Brings the queues up to date. `published` are the topics to which MQTT clients have published.
-    fn resolve(&mut self, broker: &Broker, versions: (u64, u64), published: &[String]) {
+    fn resolve(&mut self, broker: &Broker, versions: Versions, published: &[String]) {
         let mut queues = BTreeMap::new();
         if std::mem::replace(&mut self.versions, versions) == versions {
             queues.extend(self.queues.iter().map(|queue| (queue.uid, queue.clone())));
@@ -153,7 +160,8 @@ impl List {
             queues.extend(found.map(|queue| (queue.uid, queue)));
         }
 
-        (self.queues, self.resolved) = (queues.into_values().collect(), self.topics.len());
+        self.queues = queues.into_values().collect();
+        self.resolved = self.topics.len();
     }
 }
 
@@ -202,7 +210,8 @@ impl Poll {
     /// Takes the lock of the state before that of the list, as an append does.
     fn current_queues(&self, broker: &Broker) -> Result<Queues, ResponseError> {
         let refresh = |version, published: &mut dyn Iterator<Item = &String>| {
-            let (mut list, versions) = (self.list.lock(), (broker.topics.generation(), version));
+            let mut list = self.list.lock();
+            let versions = Versions { topics: broker.topics.generation(), published: version };
             if list.versions != versions || list.resolved < list.topics.len() {
                 list.resolve(broker, versions, &published.cloned().collect::<Vec<_>>());
             }

@@ -16,7 +16,10 @@ use crate::connection::response::HandlerResult;
 pub fn dispatch(broker: &Broker, code: RequestCode, body: &[u8]) -> Result<HandlerResult, ResponseError> {
     let mqtt = &broker.mqtt;
     match code {
-        RequestCode::MQTT_WRITE => write::write(broker, decode(body)?),
+        RequestCode::MQTT_WRITE => {
+            let (header, entries) = decode(body)?;
+            write::write(broker, header, entries)
+        }
         RequestCode::MQTT_READ => read::read(broker, decode(body)?),
         RequestCode::MQTT_LEASE => lease::renew(broker, &decode(body)?),
         RequestCode::MQTT_RETAINED => queries::retained(broker, &decode(body)?),

@@ -16,7 +16,8 @@ const MAX_DELETED: usize = 1000;
 /// producers move to another, and MQTT has no other.
 pub fn write(
     broker: &Broker,
-    (header, entries): (WriteHeader, Vec<Entry>),
+    header: WriteHeader,
+    entries: Vec<Entry>,
 ) -> Result<HandlerResult, ResponseError> {
     if entries.len() > MAX_ENTRIES {
         return Err(ResponseError::invalid(format!("a write has at most {MAX_ENTRIES} entries")));

@@ -44,7 +44,8 @@ impl Frames {
         for (at, size) in snapshot.topics.iter().map(|topic| size(topic)).enumerate() {
             if bytes + size > limit && at > start {
                 ranges.push(start..at);
-                (start, bytes) = (at, 0);
+                start = at;
+                bytes = 0;
             }
             bytes += size;
         }

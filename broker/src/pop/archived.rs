@@ -14,7 +14,8 @@ use crate::archive::cold::{self, Miss};
 pub fn read_in_flight(
     context: &PopContext<'_>,
     slot: &mut Slot,
-    (offsets, min): (&[u64], u64),
+    offsets: &[u64],
+    min: u64,
     max_bytes: usize,
     out: &mut Vec<u8>,
 ) -> Result<bool, Miss> {

@@ -83,7 +83,7 @@ impl Journal {
             if flags & LAST != 0 {
                 let mut rows: Vec<Row> = serde_json::from_slice(&text)?;
                 rows.retain(|((topic, ..), _)| !store.is_dropped(topic, entry.physical));
-                rows.into_iter().for_each(|row| replay(&mut states, row));
+                rows.into_iter().for_each(|(key, change)| replay(&mut states, key, change));
             }
         }
 
@@ -161,7 +161,7 @@ fn read(store: &Store, entry: &Entry) -> io::Result<(u64, u8, Vec<u8>)> {
     Err(io::Error::other(format!("the record at {} is damaged", entry.physical)))
 }
 
-fn replay(states: &mut BTreeMap<Key, QueueState>, (key, change): Row) {
+fn replay(states: &mut BTreeMap<Key, QueueState>, key: Key, change: Change) {
     match (change, states.remove(&key)) {
         (Change::Whole(delta), _) => states.entry(key).or_default().apply(delta),
         (Change::Part(delta), Some(state)) => states.entry(key).or_insert(state).apply(delta),

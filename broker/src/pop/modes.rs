@@ -36,7 +36,8 @@ pub fn set(
     named.map_err(ResponseError::invalid)?;
 
     let is_new = modes.get(&mode.topic, &mode.consumer_group).is_none();
-    let (used, held) = (modes.table.read().len(), || Some(modes.usage.held()?.entries));
+    let used = modes.table.read().len();
+    let held = || Some(modes.usage.held()?.entries);
     remoting::shares::decide(MAX_MODES, used, held, is_new.into()).map_err(|exceeded| {
         let reason = budget::explain(exceeded);
         ResponseError::failed(format!(
@@ -83,7 +84,8 @@ impl RequestModes {
 
     /// Stores a mode. Durable on return.
     pub fn put(&self, mode: SetMessageRequestMode) -> io::Result<()> {
-        let (mut journal, key) = (self.journal.lock(), key(&mode.topic, &mode.consumer_group));
+        let mut journal = self.journal.lock();
+        let key = key(&mode.topic, &mode.consumer_group);
         if self.table.read().get(&key) != Some(&mode) {
             journal.append([(key.as_str(), Some(&mode))].into_iter())?;
             if self.table.write().insert(key.clone(), mode).is_none() {

@@ -165,7 +165,8 @@ impl LongPoll for Poll {
             }
         };
 
-        (self.open, self.is_waiting) = (pass.open, pass.is_waiting);
+        self.open = pass.open;
+        self.is_waiting = pass.is_waiting;
         self.open.sort_unstable_by_key(|queue| queue.uid);
         if let Some((wake_handle, watched)) = &self.watch
             && (pass.is_partial || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
@@ -200,7 +201,8 @@ impl LongPoll for Poll {
         match self.poll(broker) {
             Some(response) => response,
             None if self.is_waiting && !self.is_rejected && self.timeout < cold::MIN_WAIT => {
-                (self.timeout, self.is_extended) = (cold::MIN_WAIT, true);
+                self.timeout = cold::MIN_WAIT;
+                self.is_extended = true;
                 Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)))
             }
             None => Ok(self.to_response(Pass::default())),

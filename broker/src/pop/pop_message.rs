@@ -66,6 +66,18 @@ pub struct Pass {
     is_full: bool,
 }
 
+/// The archived messages of one queue that a pop may take.
+struct ArchivedOffer<'a> {
+    /// Queue offsets of the messages to deliver again.
+    redeliver: &'a [u64],
+    /// The next new messages, if they are in the archive.
+    upcoming: Option<Result<Records, Miss>>,
+    /// Maximum number of messages to take from `upcoming`.
+    max_new: usize,
+    /// The queue's local minimum offset.
+    min: u64,
+}
+
 /// A queue of a subscription.
 type QueueRef = (Arc<Subscription>, u32);
 
@@ -157,7 +169,7 @@ impl PopRequest {
 
         let mut pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
         let mut failure = None;
-        for (subscription, id) in self.queue_refs(context, &pop_state, &own, (&topic, &group), &params)? {
+        for (subscription, id) in self.queue_refs(context, &pop_state, &own, &topic, &group, &params)? {
             let mut state = subscription.lock();
             let Some(slot) = state.slots.get_mut(&id) else { continue };
             if !pass.is_full {
@@ -228,7 +240,8 @@ impl PopRequest {
         catalog: &Catalog,
         pop_state: &PopState,
         own: &Arc<Subscription>,
-        (topic, group): (&TopicConfig, &SubscriptionGroupConfig),
+        topic: &TopicConfig,
+        group: &SubscriptionGroupConfig,
         params: &PopParams<'_>,
     ) -> Result<Vec<QueueRef>, ResponseError> {
         let ids = self.queue_id.map_or(0..topic.read_queue_nums as u32, |id| id..id + 1);
@@ -290,8 +303,8 @@ impl PopRequest {
         let mut bytes = Vec::new();
         let (mut found, next) = if is_archived {
             redeliver.retain(|offset| *offset < min);
-            let next =
-                self.read_archived(context, slot, (&redeliver, min), (upcoming, max_new), pass, &mut bytes)?;
+            let offer = ArchivedOffer { redeliver: &redeliver, upcoming, max_new, min };
+            let next = self.read_archived(context, slot, offer, pass, &mut bytes)?;
             (cold::decode_all(&bytes).collect(), next)
         } else {
             let mut entries = entries_at(&slot.queue, redeliver)?;
@@ -313,7 +326,9 @@ impl PopRequest {
             let fitting = count_fitting(sizes, pass.response.body.len(), max_bytes(context));
             let found = read(context, &entries[..fitting], &mut bytes)?;
             if let Some(left) = entries.get(found.len()) {
-                (next, pass.is_full, pass.is_partial) = (left.queue_offset, true, true);
+                next = left.queue_offset;
+                pass.is_full = true;
+                pass.is_partial = true;
             }
             (found, next)
         };
@@ -346,22 +361,22 @@ impl PopRequest {
         Ok(())
     }
 
-    /// Appends to `bytes` the archived messages to redeliver, and then up to `max_new` of the `upcoming` ones. `min` is the
-    /// queue's local minimum. Returns the first offset that is still new.
+    /// Appends to `bytes` the archived messages to redeliver, and then the new ones. Returns the first offset that is
+    /// still new.
     fn read_archived(
         &self,
         context: &PopContext<'_>,
         slot: &mut Slot,
-        (redeliver, min): (&[u64], u64),
-        (upcoming, max_new): (Option<Result<Records, Miss>>, usize),
+        offer: ArchivedOffer<'_>,
         pass: &mut Pass,
         bytes: &mut Vec<u8>,
     ) -> Result<u64, ResponseError> {
+        let ArchivedOffer { redeliver, upcoming, max_new, min } = offer;
         let used = pass.response.body.len();
         let mut next = slot.queue_state.next();
         let room = max_bytes(context).saturating_sub(used);
 
-        let has_room = archived::read_in_flight(context, slot, (redeliver, min), room, bytes);
+        let has_room = archived::read_in_flight(context, slot, redeliver, min, room, bytes);
         match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {
             Ok(upcoming) => {
                 if let Some(records) = upcoming {
@@ -384,7 +399,8 @@ impl PopRequest {
         // Only the first message of a response may exceed the limit.
         if used > 0 && bytes.len() > room {
             bytes.clear();
-            (next, pass.is_full) = (slot.queue_state.next(), true);
+            next = slot.queue_state.next();
+            pass.is_full = true;
         }
         Ok(next)
     }

@@ -158,31 +158,30 @@ impl QueueState {
 
     /// Returns what a pop of up to `max_messages` may take.
     pub fn offer(&self, params: &PopParams<'_>, max_messages: usize) -> Offer {
-        let unfinished = || self.unacked.keys().copied().take(max_messages).collect();
         let holder = params.holder();
-        let redeliver: Vec<u64> = match params.orderly {
-            false if holder.is_some() && self.attempt_id.is_some() => {
-                if self.is_held_by_another(holder, params.now_ms) {
-                    return Offer::default();
-                }
-                // A grouped message that has expired must not be overtaken before it is requeued.
-                let due = self.unacked.iter().filter(|(offset, inflight)| {
-                    (inflight.holder.is_some() && inflight.until_ms <= params.now_ms)
-                        || self.requeued.contains(offset)
-                });
-                due.map(|(offset, _)| *offset).take(max_messages).collect()
+        let redeliver: Vec<u64> = if params.orderly {
+            let unfinished = || self.unacked.keys().copied().take(max_messages).collect();
+            if self.is_repeated_by(params) {
+                return Offer { redeliver: unfinished(), max_new: 0 };
             }
-            false => self.requeued.iter().copied().take(max_messages).collect(),
-            true if self.is_repeated_by(params) => return Offer { redeliver: unfinished(), max_new: 0 },
-            true if self
-                .unacked
-                .values()
-                .any(|inflight| !inflight.acked && inflight.until_ms > params.now_ms) =>
-            {
+            if self.unacked.values().any(|inflight| !inflight.acked && inflight.until_ms > params.now_ms) {
                 return Offer::default();
             }
-            true => unfinished(),
+            unfinished()
+        } else if holder.is_some() && self.attempt_id.is_some() {
+            if self.is_held_by_another(holder, params.now_ms) {
+                return Offer::default();
+            }
+            // A grouped message that has expired must not be overtaken before it is requeued.
+            let due = self.unacked.iter().filter(|(offset, inflight)| {
+                (inflight.holder.is_some() && inflight.until_ms <= params.now_ms)
+                    || self.requeued.contains(offset)
+            });
+            due.map(|(offset, _)| *offset).take(max_messages).collect()
+        } else {
+            self.requeued.iter().copied().take(max_messages).collect()
         };
+
         Offer { max_new: max_messages - redeliver.len(), redeliver }
     }
 
@@ -294,8 +293,8 @@ impl QueueState {
         for (offset, inflight) in &mut self.unacked {
             let from_ms = inflight.from_ms.unwrap_or(inflight.popped_ms);
             if is_future(from_ms, now_ms) {
-                (inflight.until_ms, inflight.from_ms) =
-                    (inflight.until_ms - (from_ms - now_ms), Some(now_ms));
+                inflight.until_ms -= from_ms - now_ms;
+                inflight.from_ms = Some(now_ms);
                 self.dirty.extend((*offset < self.saved_next).then_some(*offset));
             }
         }
@@ -344,7 +343,9 @@ impl QueueState {
     /// Replays a delta.
     pub fn apply(&mut self, delta: Delta) {
         delta.leases.into_iter().for_each(|(offset, inflight)| self.set(offset, inflight));
-        (self.next, self.saved_next, self.attempt_id) = (delta.next, delta.next, delta.attempt_id);
+        self.next = delta.next;
+        self.saved_next = delta.next;
+        self.attempt_id = delta.attempt_id;
         self.dirty.clear();
     }
 

@@ -60,13 +60,14 @@ impl PopResponse {
             append_entry(counts, format!("{source} {queue} {}", attempts.iter().min().unwrap_or(&0)));
         }
 
-        for (one, attempts) in found.iter().zip(attempts) {
-            self.push(topic, one, *attempts, Handle { queue_offset: one.0.queue_offset as u64, ..handle });
+        for ((record, bytes), attempts) in found.iter().zip(attempts) {
+            let handle = Handle { queue_offset: record.queue_offset as u64, ..handle };
+            self.push(topic, record, bytes, *attempts, handle);
         }
     }
 
     /// Adds one message. A retry is returned under the requested topic, so it must carry its own handle.
-    fn push(&mut self, topic: &str, (record, bytes): &RawRecord<'_>, attempts: i32, handle: Handle<'_>) {
+    fn push(&mut self, topic: &str, record: &Record<'_>, bytes: &[u8], attempts: i32, handle: Handle<'_>) {
         self.messages += 1;
         // Clients prefer a receipt handle in the record, and one that a producer sent in a batch would acknowledge
         // another message.

@@ -138,7 +138,7 @@ impl Reviver<'_> {
         if due.iter().any(|(offset, inflight)| *offset < min && !inflight.orderly) {
             due.retain(|(offset, _)| *offset < min);
             let offsets: Vec<u64> = due.iter().map(|(offset, _)| *offset).collect();
-            let read = archived::read_in_flight(self.context, slot, (&offsets, min), MAX_BYTES, &mut bytes);
+            let read = archived::read_in_flight(self.context, slot, &offsets, min, MAX_BYTES, &mut bytes);
             if bytes.is_empty() && read == Err(Miss::Pending) {
                 slot.due_ms = now_ms + 1;
                 return 0;
@@ -154,10 +154,12 @@ impl Reviver<'_> {
         let copied = self.copy(slot, &due, &bytes).unwrap_or_else(|| vec![false; due.len()]);
         let mut moved = 0;
         for ((offset, inflight), is_copied) in due.iter().zip(copied) {
-            match is_copied {
-                true => slot.queue_state.complete(*offset),
-                false if inflight.until_ms <= now_ms => slot.queue_state.requeue(*offset),
-                false => continue,
+            if is_copied {
+                slot.queue_state.complete(*offset);
+            } else if inflight.until_ms <= now_ms {
+                slot.queue_state.requeue(*offset);
+            } else {
+                continue;
             }
             moved += 1;
             self.context.stats.on_failed(&self.subscription.group);

@@ -112,7 +112,8 @@ impl PopState {
 
     /// Advances consumer offsets and writes a checkpoint of the changes. May block on disk I/O.
     pub fn save(&self, catalog: &Catalog) -> io::Result<()> {
-        let (mut journal, safe) = (self.journal.lock(), safe_offset(catalog));
+        let mut journal = self.journal.lock();
+        let safe = safe_offset(catalog);
         if self.is_empty() || self.generation != catalog.store.role_generation() {
             return Ok(());
         }

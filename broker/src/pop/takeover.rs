@@ -125,7 +125,7 @@ impl ReviveLog {
 
             let mut unacked = BTreeMap::new();
             for (offset, inflight) in history.unacked().filter(|(offset, _)| *offset < next) {
-                if !is_revived(store, &mut delivered, &key, &queue, offset, &inflight)? {
+                if !is_revived(store, &mut delivered, topic, group, &queue, offset, &inflight)? {
                     unacked.insert(offset, inflight);
                 }
             }
@@ -162,7 +162,8 @@ impl PopHistory {
 fn is_revived(
     store: &Store,
     delivered: &mut Delivered<'_>,
-    (topic, group, _): &Key,
+    topic: &str,
+    group: &str,
     queue: &Queue,
     offset: u64,
     inflight: &InFlight,
@@ -170,8 +171,8 @@ fn is_revived(
     let [v1, v2] = Source::RETRIES.map(|source| source.topic(origin(topic, group).unwrap_or(topic), group));
     let found = with_record(store, queue, offset, |record| {
         let copy = Record { reconsume_times: record.reconsume_times.saturating_add(1), ..*record };
-        Ok(delivered.is_in((&v1, 0), &copy, inflight.until_ms)?
-            || delivered.is_in((&v2, 0), &copy, inflight.until_ms)?)
+        Ok(delivered.is_in(&v1, 0, &copy, inflight.until_ms)?
+            || delivered.is_in(&v2, 0, &copy, inflight.until_ms)?)
     })?;
     Ok(found.unwrap_or(true))
 }

@@ -26,9 +26,8 @@ fn limit_files(own: &str) -> Vec<PathBuf> {
     for line in own.lines() {
         // `number:controllers:path`; version 2 has no controllers there.
         let mut parts = line.splitn(3, ':');
-        let (Some(_), Some(controllers), Some(path)) = (parts.next(), parts.next(), parts.next()) else {
-            continue;
-        };
+        let Some(controllers) = parts.nth(1) else { continue };
+        let Some(path) = parts.next() else { continue };
         let (root, name) = match controllers {
             "" => ("/sys/fs/cgroup", "memory.max"),
             some if some.split(',').any(|c| c == "memory") => {

@@ -44,7 +44,8 @@ impl UnorderedReaders {
             .take(MAX_READERS)
             .collect();
 
-        let (mut readers, mut warnings) = (self.0.lock(), Vec::new());
+        let mut readers = self.0.lock();
+        let mut warnings = Vec::new();
         readers.retain(|key, _| found.contains_key(key));
         for (key, grace) in found {
             let reader = readers.entry(key.clone()).or_insert(Reader { since: now, is_reported: false });

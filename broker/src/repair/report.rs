@@ -175,7 +175,8 @@ impl Repairs {
         });
 
         let mut state = self.state.lock();
-        (state.described, state.log_damaged) = (found, message);
+        state.described = found;
+        state.log_damaged = message;
     }
 
     fn refresh_damaged_tables(&self) {

@@ -135,7 +135,8 @@ impl DelayScheduler {
 
         for level in &mut self.level_queues {
             if has_jumped {
-                (level.due, level.stored_by) = (None, (level.queue.next(), catalog.store.now_ms()));
+                level.due = None;
+                level.stored_by = (level.queue.next(), catalog.store.now_ms());
             }
             match level.deliver_due(catalog, &mut self.batch, now_ms) {
                 Ok(due) => at = [at, due].into_iter().flatten().min(),

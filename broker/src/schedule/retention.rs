@@ -52,7 +52,9 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
             include_queue(&queue, saved.next(&queue)?)?;
         }
     }
-    if let (Some(saved), Some(queue)) = (transactions, store.queue(HALF_TOPIC, 0)) {
+    if let Some(saved) = transactions
+        && let Some(queue) = store.queue(HALF_TOPIC, 0)
+    {
         include_queue(&queue, saved.limit(&queue, saved.progress.from)?)?;
     }
     if delayed.is_none() {

@@ -60,11 +60,11 @@ impl<'s> Delivered<'s> {
 
     /// Returns whether a pending record that was due at `due_ms` has reached its target queue.
     pub fn has(&mut self, pending: &Record<'_>, due_ms: i64) -> io::Result<bool> {
-        pending::target(pending).map_or(Ok(false), |target| self.is_in(target, pending, due_ms))
+        pending::target(pending).map_or(Ok(false), |(topic, id)| self.is_in(topic, id, pending, due_ms))
     }
 
     /// Returns whether a queue has received a copy of a record since `due_ms`.
-    pub fn is_in(&mut self, (topic, id): (&str, u32), record: &Record<'_>, due_ms: i64) -> io::Result<bool> {
+    pub fn is_in(&mut self, topic: &str, id: u32, record: &Record<'_>, due_ms: i64) -> io::Result<bool> {
         let since_ms = due_ms.saturating_sub(SLACK_MS);
         if since_ms > self.last_ms {
             return Ok(false);

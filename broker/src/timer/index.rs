@@ -119,7 +119,8 @@ impl Index {
             self.loaded.retain(|timer| timer.queue_offset < offsets.start);
         }
 
-        (self.end, self.seen) = (offsets.end, run.last_physical + 1);
+        self.end = offsets.end;
+        self.seen = run.last_physical + 1;
         let block = run.seek(store, |timer| frontier.has_passed(timer, run.last_physical))?;
         if block < run.blocks() { self.load_block(store, frontier, run, block) } else { Ok(()) }
     }
@@ -138,7 +139,8 @@ impl Index {
             let to = end.min(self.end + CHUNK);
             let timers = queue.read(self.end..to)?;
             self.loaded.extend(timers.iter().filter(|timer| frontier.is_pending(timer)));
-            (self.end, self.seen) = (to, timers.last().map_or(self.seen, |last| last.physical + 1));
+            self.end = to;
+            self.seen = timers.last().map_or(self.seen, |last| last.physical + 1);
         }
         Ok(())
     }

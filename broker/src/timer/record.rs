@@ -27,10 +27,12 @@ pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Res
         (names::TIMER_DELIVER_MS, 0, 1),
     ];
     let requested = forms.into_iter().find_map(|form| Some((form, get(form.0)?)));
+    let Some(((name, from_ms, unit_ms), text)) = requested else { return Ok(None) };
+
     // As in Java, a delivered timer message that is sent again is not delayed again.
-    let (Some(((name, from_ms, unit_ms), text)), None) = (requested, get(names::TIMER_OUT_MS)) else {
+    if get(names::TIMER_OUT_MS).is_some() {
         return Ok(None);
-    };
+    }
     if get(names::TIMER_DEL_UNIQKEY).is_some() {
         return Err("timer message illegal, TIMER_DEL_UNIQKEY cannot be sent: use recallMessage".to_owned());
     }

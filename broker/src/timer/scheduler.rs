@@ -197,12 +197,12 @@ impl Scheduler {
     fn deliver(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<()> {
         let due = self.index.due(&catalog.store, &self.frontier, now_ms, MAX_BATCH as usize)?;
         let due = one_batch(&due);
-        let (Some(first), Some(last)) = (due.first(), due.last()) else {
+        let Some(last) = due.last() else {
             self.recalls = None;
             return Ok(());
         };
 
-        self.counters.lateness.record(now_ms, now_ms - first.due_ms());
+        self.counters.lateness.record(now_ms, now_ms - due[0].due_ms());
         let messages: Vec<Timer> = due.iter().filter(|timer| !timer.is_recall()).copied().collect();
         let mut bytes = Vec::new();
         let mut recalled = 0;
@@ -313,7 +313,8 @@ impl Scheduler {
 
     fn write_checkpoint(&mut self, replica: &Replica) -> io::Result<()> {
         checkpoint::write(replica, self.generation, &self.frontier)?;
-        (self.checkpointed, self.checkpointed_end) = (self.frontier.clone(), replica.store.written());
+        self.checkpointed = self.frontier.clone();
+        self.checkpointed_end = replica.store.written();
         Ok(())
     }
 }

@@ -61,7 +61,8 @@ impl TimerStats {
         let rate = |count: u64| count as f64 * 1e3 / elapsed_ms as f64;
         self.status.enqueue_rate = rate(end.saturating_sub(self.last_sample.1));
         self.status.dequeue_rate = rate(self.completed);
-        (self.last_sample, self.completed) = ((now_ms, end), 0);
+        self.last_sample = (now_ms, end);
+        self.completed = 0;
 
         // The store logs a failure to read the disk size.
         if let Ok(space) = queue.store.space() {

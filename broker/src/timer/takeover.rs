@@ -48,7 +48,7 @@ pub fn import(
             if is_obsolete {
                 last_obsolete = last_obsolete.or(Some(timer.physical));
             } else {
-                pending.push(timer)
+                pending.push(timer);
             }
         }
     }

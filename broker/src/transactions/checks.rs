@@ -125,10 +125,16 @@ impl Round {
         let planned =
             context.transactions.with_loaded(|open| open.plan_round(now_ms, limits)).unwrap_or_default();
 
-        let to_check = planned.to_check.into();
-        let to_discard = planned.to_discard;
-        let (reached, missed) = Default::default();
-        Round { now_ms, limits, to_check, to_discard, reached, missed, stalled_batches: 0, turn }
+        Round {
+            now_ms,
+            limits,
+            to_check: planned.to_check.into(),
+            to_discard: planned.to_discard,
+            reached: HashSet::new(),
+            missed: HashSet::new(),
+            stalled_batches: 0,
+            turn,
+        }
     }
 
     /// Sends the next batch of checks and returns whether more remain. Checks for busy producers are postponed for a
@@ -152,7 +158,8 @@ impl Round {
 
             match outcome {
                 SendOutcome::Sent => {
-                    (sent, self.turn) = (sent + 1, self.turn.wrapping_add(1));
+                    sent += 1;
+                    self.turn = self.turn.wrapping_add(1);
                     self.reached.insert(group);
                     continue;
                 }

@@ -48,7 +48,8 @@ impl Half {
     pub fn correct_times(&mut self, now_ms: i64) {
         let ahead_ms = (self.stored_at + self.corrected_ms).saturating_sub(now_ms).max(0);
         let by_ms = std::mem::replace(&mut self.corrected_ms, ahead_ms) - ahead_ms;
-        (self.stored_at, self.due) = (self.stored_at + by_ms, self.due.saturating_add(by_ms));
+        self.stored_at += by_ms;
+        self.due = self.due.saturating_add(by_ms);
     }
 }
 
@@ -194,11 +195,13 @@ impl Open {
 
     /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
     pub fn restart_checks(&mut self, physical: u64, now_ms: i64) -> bool {
+        let Some(half) = self.halves.get_mut(&physical) else { return false };
+
         // Add 1, so that a round in this same millisecond does not count.
-        self.halves
-            .get_mut(&physical)
-            .map(|half| (half.due, half.attempts, half.last_check) = (now_ms + 1, 0, 0))
-            .is_some()
+        half.due = now_ms + 1;
+        half.attempts = 0;
+        half.last_check = 0;
+        true
     }
 
     /// Claims a half message whose resolution will be written at or after `end`, so that a second resolution cannot

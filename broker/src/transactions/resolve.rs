@@ -418,7 +418,8 @@ impl Halves {
 
         // Java slaves resume from this offset, and tools derive the half message backlog from it.
         catalog.offsets.set(HALF_READER, HALF_TOPIC, 0, progress.from as i64);
-        (self.checkpointed, self.checkpointed_at) = (progress, now_ms);
+        self.checkpointed = progress;
+        self.checkpointed_at = now_ms;
         Ok(())
     }
 }

@@ -42,9 +42,9 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
             return Ok(());
         }
         if delivered.has(half, half.store_timestamp)? {
-            obsolete.push(offset)
+            obsolete.push(offset);
         } else {
-            _ = open.insert(offset);
+            open.insert(offset);
         }
         Ok(())
     })?;

@@ -92,9 +92,9 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
 
         broker.edit_group(&r.group, |group| {
             if readable {
-                _ = group.forbidden_topics.remove(&*r.topic);
+                group.forbidden_topics.remove(&*r.topic);
             } else {
-                _ = group.forbidden_topics.insert(r.topic.to_string());
+                group.forbidden_topics.insert(r.topic.to_string());
             }
         })?;
     }

@@ -40,7 +40,7 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
         Some("T") if !unique => {
             (blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?, false)
         }
-        _ => blocking(|| find_by_key(broker, r, &r.topic, times, (max, unique)))?,
+        _ => blocking(|| find_by_key(broker, r, &r.topic, times, max, unique))?,
     };
     if request.hides_pop_retries(&r.topic) {
         retain(&mut found, |record| !retry_owner::is_ambiguous_pop_retry(record));
@@ -86,7 +86,8 @@ fn find_by_key(
     r: &QueryMessage<'_>,
     topic: &str,
     times: RangeInclusive<i64>,
-    (max, is_unique): (usize, bool),
+    max: usize,
+    is_unique: bool,
 ) -> Result<(Vec<Vec<u8>>, bool), ResponseError> {
     let mut found = broker.store.find_by_key(topic, &r.key, times.clone(), max)?;
     if found.len() >= max || (is_unique && !found.is_empty()) {
@@ -114,7 +115,7 @@ fn find_retries(broker: &Broker, r: &QueryMessage<'_>, group: &str) -> Result<Ve
     let [v1, v2] = Source::RETRIES.map(|source| (source.topic(&r.topic, group), names::ORIGIN_GROUP, group));
     let mut found = Vec::new();
     for (topic, name, value) in [v1, v2, (retry_topic(group), names::RETRY_TOPIC, &*r.topic)] {
-        let (mut records, _) = find_by_key(broker, r, &topic, 0..=i64::MAX, (MAX_FOUND, true))?;
+        let (mut records, _) = find_by_key(broker, r, &topic, 0..=i64::MAX, MAX_FOUND, true)?;
         retain(&mut records, |record| {
             properties::get(record.properties, name) == Some(value)
                 && retry_owner::is_visible_to(record, group)

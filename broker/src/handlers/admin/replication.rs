@@ -30,7 +30,9 @@ pub fn exchange_ha_info(
     peer: &Peer,
     r: &ExchangeHaInfo<'_>,
 ) -> Result<Option<(ExchangeHaInfoReply<'static>, Option<JoinReply>)>, ResponseError> {
-    if let (Some(ha_address), Some(address)) = (&r.master_ha_address, &r.master_address) {
+    if let Some(ha_address) = &r.master_ha_address
+        && let Some(address) = &r.master_address
+    {
         if let Role::Slave(link) = broker.role.current() {
             let ha_address = Some(ha_address.to_string());
             link.on_announced(Addresses { address: address.to_string(), ha_address });

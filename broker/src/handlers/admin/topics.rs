@@ -147,7 +147,8 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Resp
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
             let min = cold::first_offset_or_lower(broker, &queue);
             let max = queue.next();
-            (offset.min_offset, offset.max_offset) = (min as i64, max as i64);
+            offset.min_offset = min as i64;
+            offset.max_offset = max as i64;
             let last = blocking(|| queue.last_entry(true)).map_err(ResponseError::failed)?;
             offset.last_update_timestamp =
                 last.map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(&e)))?.unwrap_or(0);
