@@ -82,28 +82,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     export.gauge("gantry_users_locked", help, |b| b.users.locked() as f64);
     metrics.collector(broker.requests.clone());
 
-    export.gauge("gantry_broker_log_begin_bytes", "Physical offset of the log's first byte.", |b| {
-        b.store.begin() as f64
-    });
-    export.gauge("gantry_broker_log_end_bytes", "Physical offset after the log's last byte.", |b| {
-        b.store.written() as f64
-    });
-    export.gauge("gantry_broker_log_flushed_bytes", "Physical offset up to which the log is durable.", |b| {
-        b.store.flushed_offset() as f64
-    });
-    export.gauge("gantry_broker_unflushed_bytes", "Bytes written and not yet durable.", |b| {
-        b.store.written().saturating_sub(b.store.flushed_offset()) as f64
-    });
-    export.gauge("gantry_broker_tail_cache_bytes", "Bytes of the log's end in memory.", |b| {
-        b.store.cached_bytes() as f64
-    });
-    export.gauge("gantry_broker_disk_used_percent", "How full the disk of the store is.", |b| {
-        b.store.used_percent() as f64
-    });
-    export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
-        b.store.is_full() as u8 as f64
-    });
-
+    register_log(metrics, broker);
     export.gauge("gantry_broker_topics", "Topics.", |b| b.topics.len() as f64);
     export.gauge("gantry_broker_producers", "Producers connected.", |b| b.clients.count().0 as f64);
     export.gauge("gantry_broker_consumers", "Consumers connected.", |b| b.clients.count().1 as f64);
@@ -148,6 +127,31 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
 
     register_network(metrics, stats);
     register_sampled(metrics, broker);
+}
+
+fn register_log(metrics: &Metrics, broker: &Arc<Broker>) {
+    let export = Exporter::new(metrics, broker);
+    export.gauge("gantry_broker_log_begin_bytes", "Physical offset of the log's first byte.", |b| {
+        b.store.begin() as f64
+    });
+    export.gauge("gantry_broker_log_end_bytes", "Physical offset after the log's last byte.", |b| {
+        b.store.written() as f64
+    });
+    export.gauge("gantry_broker_log_flushed_bytes", "Physical offset up to which the log is durable.", |b| {
+        b.store.flushed_offset() as f64
+    });
+    export.gauge("gantry_broker_unflushed_bytes", "Bytes written and not yet durable.", |b| {
+        b.store.written().saturating_sub(b.store.flushed_offset()) as f64
+    });
+    export.gauge("gantry_broker_tail_cache_bytes", "Bytes of the log's end in memory.", |b| {
+        b.store.cached_bytes() as f64
+    });
+    export.gauge("gantry_broker_disk_used_percent", "How full the disk of the store is.", |b| {
+        b.store.used_percent() as f64
+    });
+    export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
+        b.store.is_full() as u8 as f64
+    });
 }
 
 /// The values that may need disk I/O.

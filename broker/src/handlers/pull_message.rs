@@ -217,142 +217,207 @@ pub fn respond(
     }
 
     let responder = responder_role(broker);
-    let reply = |far_behind: bool, next: u64| PullMessageReply {
-        suggest_which_broker_id: responder.suggest(&pull.group, far_behind),
-        next_begin_offset: next as i64,
-        min_offset: min as i64,
-        max_offset: max as i64,
-    };
-    let resume_at =
-        |next, code, out: &mut Vec<u8>| respond_empty(broker, caller, code, &reply(false, next), out);
-    let send_to_master = |out: &mut Vec<u8>| {
-        let code = ResponseCode::PULL_RETRY_IMMEDIATELY;
-        resume_at(pull.offset as u64, code, out);
-        Outcome::Redirected(code)
-    };
-    let redirect = allowed.redirect && responder.redirects();
+    let allowed = Allowed { redirect: allowed.redirect && responder.redirects(), ..allowed };
+    Attempt { broker, caller, pull, allowed, responder, min, max }.respond(archived, entries, out)
+}
 
-    if let Err(error) = check_permission(broker) {
-        // The read permission was revoked while the pull was suspended.
-        return reject(caller, &error, out);
-    }
-    if pull.queue.is_removed() {
-        if responder.may_lack_messages() && broker.topics.get(&pull.queue.topic).is_some() {
-            // The slave has reset its store. The next pull finds the recreated queue.
-            return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out);
+/// One attempt to serve a pull. The role and the queue's bounds are read once, so that all steps agree on them.
+struct Attempt<'a> {
+    broker: &'a Broker,
+    caller: &'a Caller,
+    pull: &'a Pull,
+    /// Allows a redirect only if the role does too.
+    allowed: Allowed,
+    responder: ServingRole,
+    /// The minimum offset that the response reports, which may be in the archive.
+    min: u64,
+    /// The offset after the last readable message.
+    max: u64,
+}
+
+impl Attempt<'_> {
+    /// Chooses the kind of response. `archived` is the archive's result if the pull starts before the local log.
+    fn respond(
+        &self,
+        archived: Option<Result<Records, Miss>>,
+        entries: &mut Vec<Entry>,
+        out: &mut Vec<u8>,
+    ) -> Outcome {
+        let Attempt { broker, caller, pull, allowed, responder, .. } = *self;
+
+        if let Err(error) = check_permission(broker) {
+            // The read permission was revoked while the pull was suspended.
+            return reject(caller, &error, out);
         }
-        return reject(caller, &unknown_topic(&pull.queue.topic), out);
-    }
-
-    let reset_offset =
-        broker.offsets.reset_to(&pull.group.group_name, &pull.queue.topic, pull.queue.id as i32, pull.offset);
-    if let Some(next) = reset_offset {
-        // While the master is available, it delivers offset resets, because a slave may learn of them late.
-        match responder.redirects() {
-            true if redirect => return send_to_master(out),
-            true => {}
-            false => return resume_at(next.max(0) as u64, ResponseCode::PULL_OFFSET_MOVED, out),
-        }
-    }
-
-    match archived {
-        None => {}
-        Some(Ok(records)) => {
-            return respond_archived(broker, caller, pull, &records, |next| reply(true, next), out);
-        }
-        Some(Err(Miss::Pending)) if allowed.wait => return Outcome::NoMessages,
-        Some(Err(_)) if redirect => return send_to_master(out),
-        Some(Err(Miss::Pending)) => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
-        Some(Err(failed)) => return fail(caller, pull, &failed.into(), out),
-    }
-
-    let was_recreated = || broker.store.was_deleted(&pull.queue.topic);
-    let may_exist_elsewhere = match u64::try_from(pull.offset) {
-        Ok(offset) if offset > max => may_be_confirmed(broker, pull),
-        Ok(offset) if offset < min => {
-            responder.may_lack_messages() && !is_deleted_on_master(broker, pull, min)
-        }
-        _ => false,
-    };
-    let position = if may_exist_elsewhere {
-        Position::End
-    } else {
-        decide_position(pull.offset, (min, max), responder, was_recreated)
-    };
-    match position {
-        Position::Inside => {}
-        _ if redirect => return send_to_master(out),
-        Position::End if allowed.wait => return Outcome::NoMessages,
-        Position::End => return resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
-        Position::Moved(next) => return resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out),
-    }
-
-    entries.clear();
-    let selected = match select(broker, pull, max, entries) {
-        Ok(selected) => selected,
-        Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
-    };
-    let may_be_elsewhere = || responder.may_lack_messages() || cold::covers(broker, &pull.queue.topic);
-    if pull.queue.bounds().0 > pull.offset as u64 && may_be_elsewhere() {
-        // Retention ran during the selection, which may have skipped messages that the master or the archive has.
-        return resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
-    }
-
-    let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
-    let found = reply(lag_bytes > in_memory::bytes(broker), selected.next);
-    if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
-        // Keep waiting. Tags are matched before a pull is woken, but expressions only here.
-        return Outcome::NoMatch(selected.next);
-    }
-    if entries.is_empty() {
-        // The filter matched nothing. Return the next offset to pull from.
-        return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
-    }
-
-    let head = caller.head(ResponseCode::SUCCESS, None);
-    let begin = frame::begin(out, &head, &found);
-    let body = out.len();
-    let read = read_records(broker, entries, out).map(|count| {
-        if let Some(damaged) = entries.get(count) {
-            let records = out.split_off(body);
-            out.truncate(begin);
-            frame::begin(
-                out,
-                &head,
-                &PullMessageReply { next_begin_offset: damaged.queue_offset as i64, ..found },
-            );
-            out.extend(records);
-            entries.truncate(count);
-        }
-    });
-
-    if let Some(meter) = &pull.meter {
-        meter.charge(Rate::ReceiveBytes, out.len().saturating_sub(body) as u64, Instant::now());
-    }
-
-    match read {
-        Ok(()) if caller.oneway => out.truncate(begin),
-        Ok(()) => {
-            frame::end(out, begin);
-            broker.rates.found.fetch_add(1, Ordering::Relaxed);
-            broker.rates.got.fetch_add(entries.len() as u64, Ordering::Relaxed);
-        }
-        Err(ReadError::Outside { .. }) => {
-            out.truncate(begin);
-            if redirect {
-                return send_to_master(out);
+        if pull.queue.is_removed() {
+            if responder.may_lack_messages() && broker.topics.get(&pull.queue.topic).is_some() {
+                // The slave has reset its store. The next pull finds the recreated queue.
+                return self.resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out);
             }
-            // Retention deleted the messages in the meantime. Only a master without an archive lets the client skip them.
-            let start = if may_be_elsewhere() { 0 } else { pull.queue.bounds().0 };
-            let next = start.max(pull.offset as u64);
-            return resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
+            return reject(caller, &unknown_topic(&pull.queue.topic), out);
         }
-        Err(e) => {
-            out.truncate(begin);
-            return fail(caller, pull, &ResponseError::failed(e), out);
+
+        let reset_offset = broker.offsets.reset_to(
+            &pull.group.group_name,
+            &pull.queue.topic,
+            pull.queue.id as i32,
+            pull.offset,
+        );
+        if let Some(next) = reset_offset {
+            // While the master is available, it delivers offset resets, because a slave may learn of them late.
+            if !responder.redirects() {
+                return self.resume_at(next.max(0) as u64, ResponseCode::PULL_OFFSET_MOVED, out);
+            }
+            if allowed.redirect {
+                return self.send_to_master(out);
+            }
+        }
+
+        match archived {
+            None => {}
+            Some(Ok(records)) => {
+                return respond_archived(broker, caller, pull, &records, |next| self.reply(true, next), out);
+            }
+            Some(Err(Miss::Pending)) if allowed.wait => return Outcome::NoMessages,
+            Some(Err(_)) if allowed.redirect => return self.send_to_master(out),
+            Some(Err(Miss::Pending)) => {
+                return self.resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out);
+            }
+            Some(Err(failed)) => return fail(caller, pull, &failed.into(), out),
+        }
+
+        match self.position() {
+            Position::Inside => self.respond_from_log(entries, out),
+            _ if allowed.redirect => self.send_to_master(out),
+            Position::End if allowed.wait => Outcome::NoMessages,
+            Position::End => self.resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
+            Position::Moved(next) => self.resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out),
         }
     }
-    Outcome::Responded(ResponseCode::SUCCESS)
+
+    fn position(&self) -> Position {
+        let Attempt { broker, pull, responder, min, max, .. } = *self;
+        let may_exist_elsewhere = match u64::try_from(pull.offset) {
+            Ok(offset) if offset > max => may_be_confirmed(broker, pull),
+            Ok(offset) if offset < min => {
+                responder.may_lack_messages() && !is_deleted_on_master(broker, pull, min)
+            }
+            _ => false,
+        };
+        if may_exist_elsewhere {
+            return Position::End;
+        }
+
+        decide_position(pull.offset, min..max, responder, || broker.store.was_deleted(&pull.queue.topic))
+    }
+
+    /// Selects messages from the local log, and responds with those that match.
+    fn respond_from_log(&self, entries: &mut Vec<Entry>, out: &mut Vec<u8>) -> Outcome {
+        let Attempt { broker, caller, pull, allowed, max, .. } = *self;
+
+        entries.clear();
+        let selected = match select(broker, pull, max, entries) {
+            Ok(selected) => selected,
+            Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
+        };
+        if pull.queue.bounds().0 > pull.offset as u64 && self.may_be_elsewhere() {
+            // Retention ran during the selection, which may have skipped messages that the master or the archive has.
+            return self.resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
+        }
+
+        let lag_bytes = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
+        let found = self.reply(lag_bytes > in_memory::bytes(broker), selected.next);
+        if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
+            // Keep waiting. Tags are matched before a pull is woken, but expressions only here.
+            return Outcome::NoMatch(selected.next);
+        }
+        if entries.is_empty() {
+            // The filter matched nothing. Return the next offset to pull from.
+            return respond_empty(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
+        }
+
+        self.respond_with_records(found, entries, out)
+    }
+
+    /// Reads the records of `entries` into a response, which ends before the first damaged one.
+    fn respond_with_records(
+        &self,
+        found: PullMessageReply,
+        entries: &mut Vec<Entry>,
+        out: &mut Vec<u8>,
+    ) -> Outcome {
+        let Attempt { broker, caller, pull, allowed, .. } = *self;
+
+        let head = caller.head(ResponseCode::SUCCESS, None);
+        let begin = frame::begin(out, &head, &found);
+        let body = out.len();
+        let read = read_records(broker, entries, out).map(|count| {
+            if let Some(damaged) = entries.get(count) {
+                let records = out.split_off(body);
+                out.truncate(begin);
+                frame::begin(
+                    out,
+                    &head,
+                    &PullMessageReply { next_begin_offset: damaged.queue_offset as i64, ..found },
+                );
+                out.extend(records);
+                entries.truncate(count);
+            }
+        });
+
+        if let Some(meter) = &pull.meter {
+            meter.charge(Rate::ReceiveBytes, out.len().saturating_sub(body) as u64, Instant::now());
+        }
+
+        match read {
+            Ok(()) if caller.oneway => out.truncate(begin),
+            Ok(()) => {
+                frame::end(out, begin);
+                broker.rates.found.fetch_add(1, Ordering::Relaxed);
+                broker.rates.got.fetch_add(entries.len() as u64, Ordering::Relaxed);
+            }
+            Err(ReadError::Outside { .. }) => {
+                out.truncate(begin);
+                if allowed.redirect {
+                    return self.send_to_master(out);
+                }
+                // Retention deleted the messages in the meantime. Only a master without an archive lets the client skip them.
+                let start = if self.may_be_elsewhere() { 0 } else { pull.queue.bounds().0 };
+                let next = start.max(pull.offset as u64);
+                return self.resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
+            }
+            Err(e) => {
+                out.truncate(begin);
+                return fail(caller, pull, &ResponseError::failed(e), out);
+            }
+        }
+        Outcome::Responded(ResponseCode::SUCCESS)
+    }
+
+    /// Returns whether the master or the archive may have messages that the local log lacks.
+    fn may_be_elsewhere(&self) -> bool {
+        self.responder.may_lack_messages() || cold::covers(self.broker, &self.pull.queue.topic)
+    }
+
+    #[inline]
+    fn reply(&self, far_behind: bool, next: u64) -> PullMessageReply {
+        PullMessageReply {
+            suggest_which_broker_id: self.responder.suggest(&self.pull.group, far_behind),
+            next_begin_offset: next as i64,
+            min_offset: self.min as i64,
+            max_offset: self.max as i64,
+        }
+    }
+
+    fn resume_at(&self, next: u64, code: ResponseCode, out: &mut Vec<u8>) -> Outcome {
+        respond_empty(self.broker, self.caller, code, &self.reply(false, next), out)
+    }
+
+    fn send_to_master(&self, out: &mut Vec<u8>) -> Outcome {
+        let code = ResponseCode::PULL_RETRY_IMMEDIATELY;
+        self.resume_at(self.pull.offset as u64, code, out);
+        Outcome::Redirected(code)
+    }
 }
 
 /// For a pull outside the queue's local bounds, returns the queue's minimum offset including the archive. Also returns the
@@ -478,10 +543,11 @@ enum Position {
 /// queue and is moved to the start.
 fn decide_position(
     offset: i64,
-    (min, max): (u64, u64),
+    bounds: Range<u64>,
     role: ServingRole,
     was_recreated: impl FnOnce() -> bool,
 ) -> Position {
+    let Range { start: min, end: max } = bounds;
     match u64::try_from(offset) {
         Err(_) => Position::Moved(min),
         Ok(offset) if offset == max => Position::End,
@@ -719,14 +785,10 @@ mod tests {
             (24, 10, 25, Position::Inside),
             (25, 25, 25, Position::End),
         ] {
-            assert_eq!(
-                decide_position(offset, (min, max), master, || false),
-                want,
-                "{offset} in {min}..{max}"
-            );
+            assert_eq!(decide_position(offset, min..max, master, || false), want, "{offset} in {min}..{max}");
         }
         assert_eq!(
-            decide_position(12, (0, 3), master, || true),
+            decide_position(12, 0..3, master, || true),
             Position::Moved(0),
             "offset of a deleted topic"
         );
@@ -743,7 +805,7 @@ mod tests {
             (3, 10, 25, Position::Moved(10)),
             (-1, 10, 25, Position::Moved(10)),
         ] {
-            assert_eq!(decide_position(offset, (min, max), slave, || true), want, "{offset} in {min}..{max}");
+            assert_eq!(decide_position(offset, min..max, slave, || true), want, "{offset} in {min}..{max}");
         }
     }
 }

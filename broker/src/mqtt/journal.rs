@@ -21,6 +21,7 @@ use protocol::binary::Binary;
 use protocol::binary_types;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::message::{self, Decoded, NewRecord, Record};
+use protocol::mqtt::Message;
 use protocol::mqtt::names::{DEFAULT_TOPIC, topic_of};
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::java_hash;
@@ -104,15 +105,7 @@ pub(super) fn commit<T>(
                     Target::Queue(queue) => (queue, now_ms),
                     Target::Copy { published_ms } => (&copies, *published_ms),
                 };
-                let record = NewRecord {
-                    born_timestamp,
-                    born_host: broker.address(),
-                    store_host: broker.address(),
-                    properties: &message.properties,
-                    more_properties: &broker.batch_properties,
-                    ..NewRecord::of(&queue.topic, queue.id as i32, &message.body)
-                };
-                push(&mut batch, queue.clone(), &record);
+                push_message(broker, &mut batch, queue, message, born_timestamp);
             }
 
             if let Some(e) = append(broker, &mut batch, Instant::now()).failure {
@@ -122,15 +115,7 @@ pub(super) fn commit<T>(
             state.has_appended = true;
         }
 
-        broker.mqtt.wills.fetch_add(output.wills, Relaxed);
-        if let Some(name) = output.lost_wills.first() {
-            error!(
-                name,
-                count = output.lost_wills.len(),
-                "MQTT wills are lost, because the topic {DEFAULT_TOPIC} has no queue"
-            );
-        }
-
+        report_wills(broker, &output);
         let with_news = state.gateways.values_mut().filter(|gateway| gateway.has_news);
         with_news.filter_map(|gateway| gateway.waker.take()).for_each(|waker| waker.wake());
         if state.topics_version != topics_version {
@@ -138,6 +123,35 @@ pub(super) fn commit<T>(
         }
         Ok((generation, result))
     })
+}
+
+fn report_wills(broker: &Broker, output: &Output) {
+    broker.mqtt.wills.fetch_add(output.wills, Relaxed);
+    if let Some(name) = output.lost_wills.first() {
+        error!(
+            name,
+            count = output.lost_wills.len(),
+            "MQTT wills are lost, because the topic {DEFAULT_TOPIC} has no queue"
+        );
+    }
+}
+
+fn push_message(
+    broker: &Broker,
+    batch: &mut Batch,
+    queue: &Arc<Queue>,
+    message: &Message,
+    born_timestamp: i64,
+) {
+    let record = NewRecord {
+        born_timestamp,
+        born_host: broker.address(),
+        store_host: broker.address(),
+        properties: &message.properties,
+        more_properties: &broker.batch_properties,
+        ..NewRecord::of(&queue.topic, queue.id as i32, &message.body)
+    };
+    push(batch, queue.clone(), &record);
 }
 
 fn push_changes(batch: &mut Batch, queue: &Arc<Queue>, changes: &[u8], base: u64, follows_complete: bool) {

@@ -307,21 +307,10 @@ impl PopRequest {
             let next = self.read_archived(context, slot, offer, pass, &mut bytes)?;
             (cold::decode_all(&bytes).collect(), next)
         } else {
-            let mut entries = entries_at(&slot.queue, redeliver)?;
-            let mut next = slot.queue_state.next();
-            if max_new > 0 && next < max {
-                let chosen =
-                    pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
-                let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
-                if slot.queue.bounds().0 > next && cold::covers(context, &slot.queue.topic) {
-                    // Retention ran during the selection, which may have skipped messages that the archive has.
-                    pass.is_partial = true;
-                    return Ok(());
-                }
-                entries.extend(chosen);
-                next = scanned_end;
-                pass.is_partial |= next < max;
-            }
+            let offer = Offer { redeliver, max_new };
+            let Some((entries, mut next)) = self.choose_local(context, group, slot, offer, max, pass)? else {
+                return Ok(());
+            };
             let sizes = entries.iter().map(|entry| entry.size);
             let fitting = count_fitting(sizes, pass.response.body.len(), max_bytes(context));
             let found = read(context, &entries[..fitting], &mut bytes)?;
@@ -343,22 +332,44 @@ impl PopRequest {
 
         let mut attempts = vec![0; found.len()];
         if self.is_pop {
-            let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
-            attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
-            if let Some(holder) = params.holder() {
-                for (record, _) in &found {
-                    if properties::get(record.properties, names::SHARDING_KEY).is_some() {
-                        slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
-                    }
-                }
-            }
-            slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
-            pop_state.on_delivered(&self.group, offsets.len());
+            attempts = mark_in_flight(slot, params, &found, next);
+            pop_state.on_delivered(&self.group, found.len());
         }
 
         pass.response.add(&context.config.name, &self.topic, &found, &attempts);
         pass.is_full |= pass.response.messages >= self.max_messages;
         Ok(())
+    }
+
+    /// Returns the index entries of the offered messages below `max`, and the first offset that is still new. Returns
+    /// `None` if the queue must be visited again.
+    fn choose_local(
+        &self,
+        context: &PopContext<'_>,
+        group: &Arc<SubscriptionGroupConfig>,
+        slot: &Slot,
+        offer: Offer,
+        max: u64,
+        pass: &mut Pass,
+    ) -> Result<Option<(Vec<Entry>, u64)>, ResponseError> {
+        let Offer { redeliver, max_new } = offer;
+        let mut entries = entries_at(&slot.queue, redeliver)?;
+        let mut next = slot.queue_state.next();
+
+        if max_new > 0 && next < max {
+            let chosen =
+                pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
+            let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
+            if slot.queue.bounds().0 > next && cold::covers(context, &slot.queue.topic) {
+                // Retention ran during the selection, which may have skipped messages that the archive has.
+                pass.is_partial = true;
+                return Ok(None);
+            }
+            entries.extend(chosen);
+            next = scanned_end;
+            pass.is_partial |= next < max;
+        }
+        Ok(Some((entries, next)))
     }
 
     /// Appends to `bytes` the archived messages to redeliver, and then the new ones. Returns the first offset that is
@@ -404,6 +415,22 @@ impl PopRequest {
         }
         Ok(next)
     }
+}
+
+/// Marks the found messages as in flight, and returns the number of earlier attempts for each.
+fn mark_in_flight(slot: &mut Slot, params: &PopParams<'_>, found: &[RawRecord<'_>], next: u64) -> Vec<i32> {
+    let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
+    let attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
+    if let Some(holder) = params.holder() {
+        for (record, _) in found {
+            if properties::get(record.properties, names::SHARDING_KEY).is_some() {
+                slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
+            }
+        }
+    }
+
+    slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
+    attempts
 }
 
 fn max_bytes(replica: &Replica) -> usize {

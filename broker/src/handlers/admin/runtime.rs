@@ -59,10 +59,23 @@ const IDLE: &[(&str, &str)] = &[
 
 /// Returns the runtime statistics that tools display. May block on disk I/O.
 pub fn info(broker: &Broker) -> KvTable {
-    let store = &broker.store;
     let mut table = KvTable::default();
     let mut put = |key: &str, value: String| _ = table.table.insert(key.to_owned(), value);
+
     IDLE.iter().for_each(|(key, value)| put(key, (*value).to_owned()));
+    put_member(broker, &mut put);
+    put_traffic(broker, &mut put);
+    put_scheduled(broker, &mut put);
+    put_storage(broker, &mut put);
+
+    // Gantry-specific keys: why sends are rejected, and warnings for administrators.
+    put("diskFull", broker.store.is_full().to_string());
+    put("brokerPermission", broker.permission().to_string());
+    put("attention", crate::metrics::warnings::all(broker).join("; "));
+    table
+}
+
+fn put_member(broker: &Broker, put: &mut impl FnMut(&str, String)) {
     put("brokerVersionDesc", "V5_3_3".to_owned());
     put("brokerVersion", protocol::header::VERSION.to_string());
     put("brokerActive", (!broker.is_stopping()).to_string());
@@ -80,7 +93,9 @@ pub fn info(broker: &Broker) -> KvTable {
         put("controllersAnswer", failover.reaches_controllers().to_string());
         put("controllerAddr", broker.live.load().controllers.join(";"));
     }
+}
 
+fn put_traffic(broker: &Broker, put: &mut impl FnMut(&str, String)) {
     let [put_rate, got, found, missed] = broker.rates.per_second(Instant::now()).map(format_rates);
     put("putTps", put_rate);
     put("getTransferredTps", got.clone());
@@ -99,7 +114,7 @@ pub fn info(broker: &Broker) -> KvTable {
         put(&format!("msgGetTotal{when}"), got_then.to_string());
     }
 
-    let bytes = store.written().saturating_sub(store.opened().end);
+    let bytes = broker.store.written().saturating_sub(broker.store.opened().end);
     put("putMessageTimesTotal", total_put.to_string());
     put("putMessageSizeTotal", bytes.to_string());
     put("putMessageAverageSize", format!("{:.1}", bytes as f64 / total_put.max(1) as f64));
@@ -111,9 +126,11 @@ pub fn info(broker: &Broker) -> KvTable {
     put("putLatency999", format!("{:.2}", quantile_ms(&times, 0.999)));
     put("sendThreadPoolQueueCapacity", broker.config.max_pending_sends.to_string());
     put("pullThreadPoolQueueCapacity", broker.config.max_suspended_pulls.to_string());
+}
 
+fn put_scheduled(broker: &Broker, put: &mut impl FnMut(&str, String)) {
     for (level, waiting) in broker.delays.backlog(broker) {
-        let end = store.queue(SCHEDULE_TOPIC, level - 1).map_or(0, |queue| queue.bounds().1);
+        let end = broker.store.queue(SCHEDULE_TOPIC, level - 1).map_or(0, |queue| queue.bounds().1);
         put(&format!("scheduleMessageOffset_{level}"), format!("{},{end}", end.saturating_sub(waiting)));
     }
 
@@ -123,7 +140,10 @@ pub fn info(broker: &Broker) -> KvTable {
     put("timerCongestNum", timers.pending.to_string());
     put("timerEnqueueTps", format!("{:.1}", timers.enqueue_rate));
     put("timerDequeueTps", format!("{:.1}", timers.dequeue_rate));
+}
 
+fn put_storage(broker: &Broker, put: &mut impl FnMut(&str, String)) {
+    let store = &broker.store;
     put("commitLogMinOffset", store.begin().to_string());
     put("commitLogMaxOffset", store.written().to_string());
     put("earliestMessageTimeStamp", earliest(broker).to_string());
@@ -134,12 +154,6 @@ pub fn info(broker: &Broker) -> KvTable {
     put("consumeQueueDiskRatio", used.to_string());
     let (total, free) = store.space().map_or((0, 0), |space| (space.total, space.free));
     put("commitLogDirCapacity", format!("Total : {}, Free : {}.", format_bytes(total), format_bytes(free)));
-
-    // Gantry-specific keys: why sends are rejected, and warnings for administrators.
-    put("diskFull", store.is_full().to_string());
-    put("brokerPermission", broker.permission().to_string());
-    put("attention", crate::metrics::warnings::all(broker).join("; "));
-    table
 }
 
 /// Returns the store time of the log's first message, or -1 if there is none.
