@@ -1,7 +1,5 @@
 //! Differential test of SQL92 filters against Java's implementation, on random cases and on the saved ones. Each
 //! difference is minimized and printed as a line for `broker/src/filter/judged.tsv`.
-//!
-//! `FILTER_PAIRS` sets the number of random cases (default 5000) and `FILTER_SEED` their seed.
 
 mod generator;
 
@@ -9,8 +7,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 
 use broker::filter::Program;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use tests::java;
 
 const SAVED_CASES: &str = include_str!("../../broker/src/filter/judged.tsv");
@@ -29,7 +27,8 @@ fn filter_results_match_java() {
         let (expected, case) = line.split_once('\t').expect("a result before each case");
         assert_eq!(oracle.evaluate(case), expected, "Java's result has changed: {case}");
     }
-    let (pairs, seed) = (setting("FILTER_PAIRS", 5_000), setting("FILTER_SEED", 1));
+    let pairs = size(5_000, 200_000);
+    let seed = seed();
     let mut counts = [0; 3];
     let mut differences = Vec::new();
     for index in 0..pairs {

@@ -1,6 +1,5 @@
 //! Tests JMS through the gateway with unmodified clients in one JVM. The checks are in `src/`; this file runs the
-//! servers and executes the checks' requests. `JMS_ONLY` is a pattern for check names and `JMS_KILLS` the number of
-//! kills.
+//! servers and executes the checks' requests. `JMS_ONLY` is a pattern for check names.
 
 mod frames;
 mod rhea;
@@ -15,7 +14,7 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use rustix::process::Signal;
 use serde_json::json;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
 use tests::cluster::Cluster;
@@ -98,7 +97,7 @@ fn jms_clients_work_unmodified() {
         .arg(format!("-Dmqtt=tcp://127.0.0.1:{}", b.mqtt))
         .arg(format!("-Dnames={names}"))
         .arg(format!("-Dauthority={}", file("ca.crt", &authority.pem())))
-        .arg(format!("-Dkills={}", setting("JMS_KILLS", 2)))
+        .arg(format!("-Dkills={}", size(2, 50)))
         .arg(format!("-Duser.home={}", dir.path().display()))
         .args(["-cp", classpath.trim(), "Checks"])
         .stdin(Stdio::piped())

@@ -1,10 +1,11 @@
 //! Upgrades a cluster under load while a mutating webhook edits its StatefulSets, Deployments and Services, then checks
-//! that the operator writes nothing more. `E2E_IDLE_SECONDS` sets for how long.
+//! that the operator writes nothing more.
 
 use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::campaign::size;
 
 use crate::cluster::{Cluster, LONG, Manifest, pod_name};
 use crate::install::{NEXT_VERSION, PREFIX, VERSION};
@@ -60,8 +61,7 @@ pub fn admission(kube: &Kube, namespace: &str) -> String {
     assert_eq!(plan.status.code(), Some(0), "the plan has nothing to do: {}", combined_output(&plan));
     check_report(&cluster, &path("report.tar.gz"));
 
-    let seconds = std::env::var("E2E_IDLE_SECONDS")
-        .map_or(30, |text| text.parse().expect("E2E_IDLE_SECONDS: a number"));
+    let seconds = size(30, 300);
     let writes = webhook.requests().len();
     during("the operator writes nothing", Duration::from_secs(seconds), || {
         match &webhook.requests()[writes..] {

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::campaign::{seed, size};
 use testkit::timed::is_timed;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name, restarts};
@@ -23,7 +24,7 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { name_servers: 2, groups: 2, more, ..Manifest::named("kills") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
     let mut figures = Vec::new();
-    for _ in 0..testkit::setting::setting("E2E_ROUNDS", 1) {
+    for _ in 0..size(1, 6) {
         for (what, hit) in [
             ("master process", process as fn(&Cluster<'_>)),
             ("slave process", slave),
@@ -112,8 +113,8 @@ fn node(cluster: &Cluster<'_>) {
 fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
     cluster.scale(3);
-    let mut random = testkit::random::Random::new(testkit::setting::setting("E2E_SEED", 1));
-    let times = 4 + testkit::setting::setting("E2E_ROUNDS", 1);
+    let mut random = testkit::random::Random::new(seed());
+    let times = size(5, 10);
     for _ in 0..times {
         std::thread::sleep(Duration::from_millis(random.below(3000) as u64));
         kill_operator(cluster.kube);

@@ -1,6 +1,7 @@
 //! Checks that fields removed from the manifest disappear from every StatefulSet, even after many rapid changes.
 
 use serde_json::Value;
+use testkit::campaign::size;
 
 use crate::cluster::{Cluster, LONG, Manifest, pod_name};
 use crate::kube::{Kube, until};
@@ -24,7 +25,7 @@ pub fn leftovers(kube: &Kube, namespace: &str) -> String {
     };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let clean = templates(&cluster);
-    let rounds = 10 * testkit::setting::setting("E2E_ROUNDS", 1);
+    let rounds = size(10, 60);
     for _ in 0..rounds {
         cluster.patch(WITH);
         until("a StatefulSet has the container", LONG, || {

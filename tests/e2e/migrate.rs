@@ -1,6 +1,6 @@
 //! A Java cluster outside of Kubernetes is replaced by one inside. Its clients stay outside, and come in by node ports.
 
-use tests::migration::{Migration, OldCluster, SETTINGS};
+use tests::migration::{Load, Migration, OldCluster, SETTINGS};
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::Kube;
@@ -27,7 +27,7 @@ pub fn migrate(kube: &Kube, namespace: &str) -> String {
     let pods = cluster.identities("");
 
     let command = |words: &[&str]| tools::command(namespace, words);
-    let mut migration = Migration::start(&old, &command);
+    let mut migration = Migration::start(&old, &command, Load::LIGHT);
     migration.migrate_and_roll_back();
     let figures = migration.replace();
 

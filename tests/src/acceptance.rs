@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::segments::SMALL_SEGMENTS;
-use testkit::setting::setting;
 use testkit::wait::until;
 
 use crate::cluster::Cluster;
@@ -28,7 +27,10 @@ pub fn passes(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&str) ->
 pub fn passes_on(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&Cluster) -> bool) -> bool {
     let mut cluster = Cluster::from_manifest(&manifest(name, settings));
     let check = || check(&cluster);
-    let every = Duration::from_secs(setting("KILL_MASTER_EVERY", 0));
+    let seconds = std::env::var("KILL_MASTER_EVERY").map_or(0, |text| {
+        text.parse().unwrap_or_else(|_| panic!("KILL_MASTER_EVERY={text}: set it to a number of seconds"))
+    });
+    let every = Duration::from_secs(seconds);
     let passed = if every.is_zero() { check() } else { while_killing_masters(&cluster, every, check) };
     if cluster.topology().1 > 1 {
         println!("{} bytes of masters and slaves identical", cluster.assert_logs_identical());

@@ -1,7 +1,4 @@
 //! Replaces a Java cluster under load with `gantry migrate`. The caller provides the new cluster.
-//!
-//! `MIGRATE_RATE` is the messages per second in all. `MIGRATE_ROUTE_SECONDS` is `--route-time`, and the clients' timers are in
-//! proportion to it: at 60 they are the defaults.
 
 mod application;
 mod old_cluster;
@@ -12,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use application::Application;
 pub use old_cluster::{OldCluster, SETTINGS};
-use testkit::setting::setting;
 use testkit::wait::until_within;
 
 /// How long anything may take on a busy machine.
@@ -21,6 +17,20 @@ const ORDERED: &str = "--ordered ordered-4,ordered-5";
 
 /// Builds a `gantry` command from arguments, adding those that select the new cluster.
 pub type Gantry<'a> = &'a dyn Fn(&[&str]) -> Command;
+
+/// The load of the applications, and how quickly they follow routes.
+#[derive(Clone, Copy)]
+pub struct Load {
+    /// Messages per second of all applications together.
+    rate: u64,
+    /// The value of `--route-time`. The clients' timers are in proportion to it: at 60 they are the defaults.
+    route_seconds: u64,
+}
+
+impl Load {
+    pub const LIGHT: Load = Load { rate: 50, route_seconds: 2 };
+    pub const HEAVY: Load = Load { rate: 2_000, route_seconds: 6 };
+}
 
 /// A migration with an application of each client version.
 pub struct Migration<'a> {
@@ -33,8 +43,8 @@ pub struct Migration<'a> {
 
 impl<'a> Migration<'a> {
     /// Starts the applications on the old cluster.
-    pub fn start(old: &'a OldCluster, gantry: Gantry<'a>) -> Migration<'a> {
-        let (rate, route_seconds) = (setting("MIGRATE_RATE", 50), setting("MIGRATE_ROUTE_SECONDS", 2));
+    pub fn start(old: &'a OldCluster, gantry: Gantry<'a>, load: Load) -> Migration<'a> {
+        let Load { rate, route_seconds } = load;
         let applications =
             [4, 5].map(|client| Application::start(old, client, rate / 2, route_seconds)).into();
         let mut migration = Migration { old, gantry, applications, route_seconds, start: Instant::now() };

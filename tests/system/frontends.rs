@@ -1,5 +1,4 @@
-//! Tests that the users of a proxy or a gateway cannot starve each other. `FRONTEND_SEED` chooses the large requests, and
-//! `FRONTEND_ROUNDS` sends more of them.
+//! Tests that the users of a proxy or a gateway cannot starve each other.
 
 mod fixture;
 mod large_requests;

@@ -1,6 +1,6 @@
 //! `gantry migrate` replaces a Java cluster under load with one of `gantry up`, and no client notices.
 //!
-//! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. More variables: `tests/src/migration.rs`.
+//! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. A campaign runs both.
 
 mod acl;
 mod printed;
@@ -10,10 +10,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
+use testkit::campaign::size;
 use testkit::wait::until_within;
 use tests::cluster::Cluster;
 use tests::command::gantry;
-use tests::migration::{Migration, OldCluster, SETTINGS};
+use tests::migration::{Load, Migration, OldCluster, SETTINGS};
 use tests::options::Options;
 
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -21,7 +22,7 @@ const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
 
 #[test]
 fn a_java_cluster_is_replaced_under_load_despite_rollbacks_and_kills() {
-    for version in std::env::var("MIGRATE_FROM").as_deref().unwrap_or("5.3").split(',') {
+    for version in std::env::var("MIGRATE_FROM").as_deref().unwrap_or(size("5.3", "5.3,4.9")).split(',') {
         let config = [&SETTINGS[..], &[SMALL]].concat();
         let new =
             Cluster::start("new", &Options { groups: 2, replicas: 2, config: &config, ..Options::default() });
@@ -30,7 +31,7 @@ fn a_java_cluster_is_replaced_under_load_despite_rollbacks_and_kills() {
             unsupported::check_names_each_unsupported_feature(&old, &new);
         }
         let command = |words: &[&str]| command(&new, words);
-        let mut migration = Migration::start(&old, &command);
+        let mut migration = Migration::start(&old, &command, size(Load::LIGHT, Load::HEAVY));
         migration.migrate_and_roll_back();
         println!("from {version}: {}", migration.replace());
         drop(migration);

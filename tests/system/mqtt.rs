@@ -1,6 +1,6 @@
 //! Tests of the gateway's MQTT listener, run as a process next to a real cluster.
 //!
-//! `MQTT_KILLS` and `MQTT_PACKETS` make it longer, `MQTT_SEED` chooses the faults, `GANTRY_GATEWAY` names another binary.
+//! `GANTRY_GATEWAY` names another binary.
 
 mod acl;
 mod bars;

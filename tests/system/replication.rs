@@ -1,9 +1,6 @@
 //! Black-box tests of master-slave replication. After kills, suspensions, partitions and full disks, slaves have every
 //! message that the mode guarantees, catch up on their own, and end with the same bytes as the master. This also holds
 //! when one side is Apache RocketMQ.
-//!
-//! Variables that scale the tests: `REPLICATION_KILLS`, `SLAVE_FAULTS`, `MESSAGES`, `CUTS`, `CATCH_UP_MIB`,
-//! `REPLICATION_SEED`; see `docs/internals/fault-testing.md`.
 
 mod catch_up;
 mod damage;

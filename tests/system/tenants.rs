@@ -1,6 +1,4 @@
 //! Tests that the users of one cluster cannot exhaust its servers, and keep nothing after their permissions end.
-//!
-//! `FLOOD_ROUNDS` (default 1) is how often each request code is sent, `FLOOD_SEED` starts another series.
 
 mod flood;
 mod revocation;

@@ -1,7 +1,5 @@
 //! Sends bad input to real servers. It must close only its own connection, while a healthy client is served throughout
 //! and memory stays within its budget.
-//!
-//! `WIRE_FRAMES` (default 10,000) is the number of broken frames per server, `WIRE_SEED` starts another series.
 
 mod broken_frames;
 mod budget;

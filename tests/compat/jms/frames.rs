@@ -1,13 +1,12 @@
-//! Sends the gateway AMQP frames that no JMS client would: handcrafted ones, seeded mutations and large ones
-//! (`JMS_FRAMES`, `JMS_SEED`).
+//! Sends the gateway AMQP frames that no JMS client would: handcrafted ones, seeded mutations and large ones.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::DEADLINE;
 use tests::connection::Connection;
 use tests::gateway::Gateway;
@@ -51,9 +50,9 @@ fn malformed_frames_close_only_their_connection() {
     }
     expect(&mut connect(&gateway, b"AMQP\0\0\x09\x01"), &["AMQP\x03\x01\0\0"]);
 
-    let seed = setting("JMS_SEED", 1);
-    println!("JMS_SEED={seed}");
-    for round in 0..setting("JMS_FRAMES", 400) {
+    let seed = seed();
+    println!("SEED={seed}");
+    for round in 0..size(400, 10_000) {
         let mut random = Random::nth(seed, round);
         let (mut socket, good) =
             if random.one_in(2) { (attached(), &traffic) } else { (connect(&gateway, b""), &opening) };
@@ -102,7 +101,8 @@ fn large_and_repeated_fields_of_a_user_without_permissions_stay_within_the_memor
         ("workerThreads", "2"),
     ];
     let gateway = Gateway::start(&cluster.name_server(0), &settings);
-    let (process, mut random) = (gateway.process().unwrap(), Random::new(setting("JMS_SEED", 1)));
+    let process = gateway.process().unwrap();
+    let mut random = Random::new(seed());
     let serve_another_user = || {
         let mut socket = connect(&gateway, &opening().concat());
         expect(&mut socket, &["producer", "consumer", "coordinator"]);

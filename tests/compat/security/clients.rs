@@ -6,7 +6,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use testkit::setting::setting;
+use testkit::campaign::size;
 use tests::cluster::Cluster;
 use tests::command::script;
 use tests::options::Options;
@@ -32,9 +32,10 @@ fn apache_clients_are_authenticated_and_authorized() {
     write_secrets(dir.path());
     let client = var("SECURITY_VERSION").unwrap_or_else(|_| "both".to_owned());
     let (chosen, only) = (var("SECURITY_GROUPS"), var("SECURITY_ONLY").unwrap_or_default());
+    let all = GROUPS.map(|group| [group, client.as_str(), only.as_str()]);
     let mut runs: Vec<[&str; 3]> = match chosen.as_deref() {
-        Err(_) => QUICK.into(),
-        Ok("all") => GROUPS.map(|group| [group, &client, &only]).into(),
+        Err(_) => size(QUICK.into(), all.into()),
+        Ok("all") => all.into(),
         Ok(groups) => groups.split(',').map(|group| [group, &client, &only]).collect(),
     };
     runs.retain(|run| !passes(dir.path(), *run));
@@ -54,16 +55,16 @@ fn passes(dir: &Path, [group, client, only]: [&str; 3]) -> bool {
     if !only.is_empty() {
         run.args(["--only", only]);
     }
-    let passed = (0..setting("SECURITY_ROUNDS", 1)).all(|_| {
-        println!("{group}:");
-        let all_passed = run.status().unwrap().success();
-        let results = fs::read_to_string(&results).unwrap();
-        if group == OPEN {
-            results.contains("\"ok\":false") && !results.contains("\"ok\":true")
-        } else {
-            all_passed
-        }
-    });
+
+    println!("{group}:");
+    let all_passed = run.status().unwrap().success();
+    let results = fs::read_to_string(&results).unwrap();
+    let passed = if group == OPEN {
+        results.contains("\"ok\":false") && !results.contains("\"ok\":true")
+    } else {
+        all_passed
+    };
+
     // Rejected requests are logged as warnings, which these checks provoke on purpose.
     let warnings = cluster.logged_warnings().join("\n");
     let passed = passed && !warnings.contains(r#""level":"ERROR""#);

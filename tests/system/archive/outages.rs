@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use protocol::bodies::archive::ArchiveReason;
 use protocol::codes::ResponseCode;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::ledger::{self, Ledger};
@@ -28,7 +28,8 @@ fn while_the_storage_is_unavailable_no_send_fails_and_the_archive_gets_no_gap() 
     traffic.take_stats();
 
     // First requests get no response, then connections are rejected.
-    let (outage, began) = (Duration::from_secs(setting("ARCHIVE_OUTAGE_SECONDS", 2)), Instant::now());
+    let outage = Duration::from_secs(size(2, 600));
+    let began = Instant::now();
     let send_until = |elapsed| {
         while began.elapsed() < elapsed {
             traffic.wait_for_more(30);

@@ -2,8 +2,8 @@
 
 use archive::target::format_time;
 use protocol::bodies::archive::ArchiveReason;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use tests::connection::Connection;
 use tests::ledger;
 use tests::pending_messages::CONFIG;
@@ -17,10 +17,11 @@ use crate::failover::state::succeed;
 #[test]
 fn after_master_kills_a_copy_has_the_state_of_any_time() {
     let (storage, setup) = (Storage::directory().encrypted(), Setup { config: CONFIG, ..Setup::default() });
-    let history = History::record(&Site::start("source", &storage, &setup), setting("ARCHIVE_KILLS", 2));
+    let history = History::record(&Site::start("source", &storage, &setup), size(2, 50));
     storage.verify();
-    let (period_ms, mut random) = (history.period_ms.clone(), Random::new(setting("ARCHIVE_SEED", 1)));
-    for _ in 0..setting("ARCHIVE_RESTORES", 2) {
+    let period_ms = history.period_ms.clone();
+    let mut random = Random::new(seed());
+    for _ in 0..size(2, 20) {
         let time_ms = period_ms.start + random.below(period_ms.end - period_ms.start);
         history.assert_restored(&Site::copy(&storage, Some(time_ms), &setup), time_ms);
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole};
 use protocol::message::{Decoded, decode};
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::pending_messages::{CONFIG, PendingMessages, StopOnDrop, serve_transaction_checks};
@@ -52,7 +52,7 @@ struct Run {
 fn round_trips_with_kills_lose_nothing() {
     let (run, mut pauses, mut lag_ms) = (Run::start(), Vec::new(), 0);
     let pending = PendingMessages::default();
-    let switchovers = 2 * setting("ARCHIVE_ROUND_TRIPS", 2) as usize;
+    let switchovers = 2 * size(2, 20);
     for number in 0..switchovers {
         // Shifted after each pass, so that every fault meets both directions.
         let fault = FAULTS[(number + number / FAULTS.len()) % FAULTS.len()];

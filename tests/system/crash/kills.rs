@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::connection::Connection;
@@ -29,12 +29,12 @@ const HEALTHY: Duration = Duration::from_millis(1_100);
 
 #[test]
 fn a_broker_killed_again_and_again_loses_nothing_it_acknowledged() {
-    kill_under_load("Async", setting("CRASH_KILLS", 20));
+    kill_under_load("Async", size(20, 200));
 }
 
 #[test]
 fn a_broker_with_sync_flush_killed_under_load_loses_nothing_it_acknowledged() {
-    kill_under_load("Sync", setting("CRASH_KILLS", 20).div_ceil(4));
+    kill_under_load("Sync", size(5, 50));
 }
 
 fn kill_under_load(flush: &str, kills: u64) {
@@ -42,7 +42,7 @@ fn kill_under_load(flush: &str, kills: u64) {
     let (broker, addr) = (cluster.broker_member(0), cluster.broker(0));
     let (ledger, consumer) = (Ledger::default(), Consumer::new("resumer", TOPIC));
     let (stop_sending, stop_reading) = (AtomicBool::new(false), AtomicBool::new(false));
-    let seed = setting("CRASH_SEED", 1);
+    let seed = seed();
 
     std::thread::scope(|scope| {
         for queue in 0..QUEUES {

@@ -12,8 +12,8 @@ use protocol::requests::{Fields, physical_offset};
 use protocol::signature::Credentials;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::campaign::size;
 use testkit::http;
-use testkit::setting::setting;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
 use tests::connection::{Connection, Response, tester};
@@ -371,7 +371,7 @@ fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
 fn user_deletion_survives_an_immediate_master_kill() {
     let fixture = AclFixture::start("enforce", Setup::default());
     let stays = fixture.add_user("stays", &[]);
-    for round in 0..setting("FAILOVER_USERS", 2) {
+    for round in 0..size(2, 200) {
         let (gone, master) = (fixture.add_user(&format!("gone{round}"), &[]), fixture.group.wait_healthy());
         // Every other time through a member that forwards.
         let addr =

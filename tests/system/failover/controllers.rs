@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::relay::Relay;
 
@@ -45,7 +45,7 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
 fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
     let run = Run::start(&Setup { controllers: 3, ..Setup::with_long_timeouts() });
     let group = &run.group;
-    for round in 0..2 * setting("FAILOVER_ROUNDS", 1) {
+    for round in 0..2 * size(1, 5) {
         let (leader, master) = (&group.quorum.servers[group.quorum.wait_healthy()], run.settle());
         // The next leader hears from the master before the slaves, so it must reject the master's first request.
         let others = || (0..3).filter(|member| *member != master).map(|member| &group.members[member]);

@@ -6,7 +6,6 @@ use std::time::Duration;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use serde_json::{Value, json};
-use testkit::setting::setting;
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::connection::{Connection, Response};
@@ -16,7 +15,7 @@ use tests::server::Server;
 
 use crate::failover::TOPIC;
 use crate::failover::group::{Group, Setup};
-use crate::failover::traffic::Traffic;
+use crate::failover::traffic::{Load, Traffic};
 
 /// Entries in one request.
 const BATCH: u64 = 200;
@@ -29,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn tables_larger_than_a_frame_survive_a_failover() {
-    let (topics, groups) = (setting("FAILOVER_TOPICS", 40), setting("FAILOVER_GROUPS", 0));
+    let topics: u64 = if is_timed() { 50_000 } else { 40 };
     let group = Group::start(&Setup { config: &[("slaveTimeout", "60000")], ..Setup::default() });
     let master = group.wait_healthy();
     let epoch = group.status().state.epoch;
@@ -43,7 +42,8 @@ fn tables_larger_than_a_frame_survive_a_failover() {
     let is_measured = is_timed() && sample == SAMPLE;
     assert!(!is_measured || first.iter().zip(&last).all(|(first, last)| *last <= 2 * first));
 
-    let (groups, padding) = if groups == 0 { (PADDED_GROUPS, PADDING) } else { (groups, 0) };
+    let groups = if is_timed() { 100_000 } else { PADDED_GROUPS };
+    let padding = if is_timed() { 0 } else { PADDING };
     let subscriptions = json!([{ "topic": TOPIC, "expression": "x".repeat(padding) }]);
     let config = |n| json!({ "groupName": format!("G{n}"), "subscriptionDataSet": subscriptions });
     let batch = if padding > 0 { BATCH / 10 } else { BATCH };
@@ -52,7 +52,7 @@ fn tables_larger_than_a_frame_survive_a_failover() {
     assert!(!is_timed() || group.status().state.epoch == epoch, "the master has missed heartbeats");
 
     let master = group.wait_healthy();
-    let traffic = Traffic::start(&group.brokers().map(Server::addr).collect::<Vec<_>>());
+    let traffic = Traffic::with_load(&group.brokers().map(Server::addr).collect::<Vec<_>>(), Load::scaled());
     traffic.wait_served_by(0..3);
     traffic.take_stats();
     group.broker(master).kill();

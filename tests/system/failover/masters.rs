@@ -8,7 +8,7 @@ use protocol::bodies::route::TopicRouteData;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::{Fields, NoFields};
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::relay::Relay;
@@ -17,15 +17,19 @@ use crate::failover::TOPIC;
 use crate::failover::fault::Fault::*;
 use crate::failover::group::{Group, Setup};
 use crate::failover::run::{Run, survives};
+use crate::failover::traffic::Load;
 
 #[test]
 fn a_killed_master_is_replaced_and_routes_name_its_successor() {
-    let mut run = Run::start(&Setup { controllers: 3, ..Setup::default() });
-    for _ in 0..setting("FAILOVER_KILLS", 3) {
-        run.inject(MasterKilled);
-        wait_for_route(&run.group);
+    for load in size(vec![Load::LIGHT], vec![Load::LIGHT, Load::HEAVY]) {
+        println!("{load:?}");
+        let mut run = Run::with_load(&Setup { controllers: 3, ..Setup::default() }, load);
+        for _ in 0..size(3, 50) {
+            run.inject(MasterKilled);
+            wait_for_route(&run.group);
+        }
+        run.verify();
     }
-    run.verify();
 }
 
 /// After an ordinary close, a Java 4.x consumer would wait 30 s for its suspended pulls.
@@ -95,7 +99,7 @@ fn sole_in_sync_master_stops_writes_when_its_lease_expires() {
 #[test]
 fn no_send_fails_in_a_switchover() {
     let mut run = Run::start(&Setup::with_long_timeouts());
-    for _ in 0..setting("FAILOVER_SWITCHOVERS", 4) {
+    for _ in 0..size(4, 100) {
         let epoch = run.group.status().state.epoch;
         let seen = run.inject(Switchover);
         assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);

@@ -1,7 +1,7 @@
 //! Injects all faults in random order, so that each runs on the state that the others left.
 
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 
 use crate::failover::fault::Fault;
 use crate::failover::group::Setup;
@@ -18,13 +18,13 @@ fn a_mix_of_faults_loses_nothing_with_synchronous_flush() {
 }
 
 fn mix(sync_flush: bool) {
-    let seed = setting("FAILOVER_SEED", 1);
-    println!("FAILOVER_SEED={seed}");
+    let seed = seed();
+    println!("SEED={seed}");
     let mut random = Random::nth(seed, u64::from(sync_flush));
     let mut run = Run::start(&Setup { controllers: 3, sync_flush, ..Setup::default() });
     // Samples without replacement: every fault occurs once before any repeats.
     let mut deck = Vec::new();
-    for _ in 0..setting("FAILOVER_FAULTS", 3) {
+    for _ in 0..size(3, 150) {
         if deck.is_empty() {
             deck = Fault::ALL.to_vec();
         }

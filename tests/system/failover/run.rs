@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::replica::assert_identical;
@@ -12,20 +12,21 @@ use tests::server::Server;
 
 use crate::failover::fault::Fault;
 use crate::failover::group::{Group, Setup};
-use crate::failover::traffic::{SendStats, Traffic};
+use crate::failover::traffic::{Load, SendStats, Traffic};
 use crate::failover::{QUEUES, TOPIC};
 
 pub struct Run {
     pub traffic: Traffic,
     pub group: Group,
+    load: Load,
     seen: BTreeMap<Fault, Vec<SendStats>>,
     started: Instant,
 }
 
-/// Injects each fault `FAILOVER_ROUNDS` times into a new group, and verifies that nothing is lost.
+/// Injects each fault into a new group, repeatedly in a campaign, and verifies that nothing is lost.
 pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
     let mut run = Run::start(setup);
-    for _ in 0..setting("FAILOVER_ROUNDS", 1) {
+    for _ in 0..size(1, 5) {
         for fault in faults {
             run.inject(*fault);
         }
@@ -35,9 +36,13 @@ pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
 
 impl Run {
     pub fn start(setup: &Setup<'_>) -> Run {
+        Run::with_load(setup, Load::scaled())
+    }
+
+    pub fn with_load(setup: &Setup<'_>, load: Load) -> Run {
         let group = Group::start(setup);
-        let traffic = Traffic::start(&group.brokers().map(Server::addr).collect::<Vec<_>>());
-        let run = Run { traffic, group, seen: BTreeMap::new(), started: Instant::now() };
+        let traffic = Traffic::with_load(&group.brokers().map(Server::addr).collect::<Vec<_>>(), load);
+        let run = Run { traffic, group, load, seen: BTreeMap::new(), started: Instant::now() };
         run.settle();
         run
     }
@@ -46,7 +51,7 @@ impl Run {
     pub fn settle(&self) -> usize {
         self.group.wait_healthy();
         self.traffic.wait_served_by(0..self.group.members.len());
-        self.traffic.wait_for_more(setting("FAILOVER_MESSAGES", 30) as usize);
+        self.traffic.wait_for_more(self.load.between_faults);
         self.group.wait_healthy()
     }
 

@@ -8,7 +8,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::requests::Fields;
 use serde_json::{Value, json};
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::{Connection, Response};
 use tests::ledger::{self, Ledger};
@@ -23,7 +23,7 @@ use crate::failover::group::{Group, NAME, Setup};
 #[test]
 fn acknowledged_topic_group_and_offset_changes_survive_failover() {
     let group = Group::start(&Setup::default());
-    let rounds = setting("FAILOVER_TABLES", 3) as usize;
+    let rounds = size(3, 200);
     for round in 0..rounds {
         let master = group.wait_healthy();
         // Every other round goes through a member that forwards the requests.
@@ -143,7 +143,7 @@ fn delayed_messages_retries_and_transactions_are_delivered_once_across_failovers
     let (waiting, addr) = (PendingMessages::default(), group.broker(0).addr());
     let stops = [AtomicBool::new(false), AtomicBool::new(false)];
     let [stop_sending, stop_answering] = &stops;
-    let rounds = 2 * setting("FAILOVER_ROUNDS", 1);
+    let rounds = 2 * size(1, 5);
     std::thread::scope(|scope| {
         let _stop = StopAtEnd(&stops);
         let sending = scope.spawn(|| waiting.keep_sending(&addr, stop_sending));

@@ -6,14 +6,15 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::logs::{Log, compare};
 use tests::server::Server;
 
 use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
+use crate::failover::traffic::Load;
 
 /// Small segments, so that some are sealed, and a fast scrubber.
 const CONFIG: &[(&str, &str)] =
@@ -42,11 +43,16 @@ fn random_faults_of_one_disk_in_a_group_of_two_lose_nothing() {
 }
 
 fn campaign(setup: &Setup<'_>, stream: u64) {
-    let run = Run::start(setup);
+    for (load, rounds) in size(vec![(Load::LIGHT, 4)], vec![(Load::LIGHT, 150), (Load::HEAVY, 4)]) {
+        inject_faults(Run::with_load(setup, load), rounds, stream);
+    }
+}
+
+fn inject_faults(run: Run, rounds: u64, stream: u64) {
     let group = &run.group;
-    for round in 0..setting("STORAGE_FAULTS", 4) {
+    for round in 0..rounds {
         // How many numbers a round draws depends on timing, which must not change the faults of later rounds.
-        let mut random = Random::nth(setting("FAILOVER_SEED", 1), 2 * round + stream);
+        let mut random = Random::nth(seed(), 2 * round + stream);
         let kind = *random.pick(&[
             Kind::FlippedBit,
             Kind::FlippedBit,

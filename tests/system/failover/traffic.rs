@@ -8,7 +8,7 @@ use std::thread::{JoinHandle, sleep, spawn};
 use std::time::{Duration, Instant};
 
 use protocol::codes::ResponseCode;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::ledger::{Ledger, messages, pull};
@@ -20,6 +20,25 @@ const BODY_BYTES: usize = 500;
 const RATE_PER_PRODUCER: u64 = 200;
 /// Pause after a failure, and after a consumer has read everything.
 const BACKOFF: Duration = Duration::from_millis(20);
+
+/// How much the producers send.
+#[derive(Clone, Copy, Debug)]
+pub struct Load {
+    /// Messages offered per second.
+    rate: u64,
+    /// The least number of messages that are acknowledged between two faults.
+    pub between_faults: usize,
+}
+
+impl Load {
+    pub const LIGHT: Load = Load { rate: 300, between_faults: 30 };
+    pub const HEAVY: Load = Load { rate: 5_000, between_faults: 3_500 };
+
+    /// Returns the heavy load in a campaign, otherwise the light one.
+    pub fn scaled() -> Load {
+        size(Load::LIGHT, Load::HEAVY)
+    }
+}
 
 /// Running clients; dropping it stops them.
 pub struct Traffic {
@@ -50,8 +69,12 @@ struct Progress {
 }
 
 impl Traffic {
-    /// Starts clients at the members with these addresses.
+    /// Starts clients at the members with these addresses, with a light load.
     pub fn start(members: &[String]) -> Traffic {
+        Traffic::with_load(members, Load::LIGHT)
+    }
+
+    pub fn with_load(members: &[String], load: Load) -> Traffic {
         let progress = Progress {
             seen: SendStats::default(),
             last_acknowledged: Instant::now(),
@@ -62,9 +85,8 @@ impl Traffic {
             stop: AtomicBool::new(false),
             progress: Mutex::new(progress),
         });
-        let rate = setting("FAILOVER_RATE", 300).max(1);
-        let producers = (rate.div_ceil(RATE_PER_PRODUCER) as usize).max(2 * members.len());
-        let interval = Duration::from_secs(producers as u64) / rate as u32;
+        let producers = (load.rate.div_ceil(RATE_PER_PRODUCER) as usize).max(2 * members.len());
+        let interval = Duration::from_secs(producers as u64) / load.rate as u32;
         let mut clients = Vec::new();
         for number in 0..producers {
             let (shared, member) = (shared.clone(), number % members.len());

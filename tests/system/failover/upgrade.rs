@@ -8,13 +8,15 @@ use tests::server::Server;
 use crate::failover::fault::switch_over;
 use crate::failover::group::Setup;
 use crate::failover::run::Run;
+use crate::failover::traffic::Load;
 
 #[test]
 #[ignore = "needs the gantry of an older release in UPGRADE_FROM; make chaos runs it"]
 fn a_group_of_an_older_release_is_upgraded_replica_by_replica() {
     let release = PathBuf::from(std::env::var_os("UPGRADE_FROM").expect("see tests/released/build"));
     for controllers_first in [true, false] {
-        let run = Run::start(&Setup { controllers: 3, release: Some(&release), ..Setup::default() });
+        let setup = Setup { controllers: 3, release: Some(&release), ..Setup::default() };
+        let run = Run::with_load(&setup, Load::LIGHT);
         let (brokers, controllers) =
             (Vec::from_iter(run.group.brokers()), Vec::from_iter(&run.group.quorum.servers));
         // Enough for sealed segments without checksums.

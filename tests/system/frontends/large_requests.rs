@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use proxy::v2::Code;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::DEADLINE;
 use tests::server::Server;
 use tokio::task::JoinSet;
@@ -27,7 +27,7 @@ async fn every_field_of_every_rpc_stays_within_the_memory_of_a_proxy() {
         SCHEMA.lines().filter_map(|line| line.strip_prefix("  rpc ")?.split_once(')')?.0.split_once('(')),
     );
     assert_eq!(rpcs.len(), 13);
-    for (rpc, request) in rpcs.repeat(setting("FRONTEND_ROUNDS", 1) as usize) {
+    for (rpc, request) in rpcs.repeat(size(1, 5)) {
         let limit: usize = match rpc {
             "SendMessage" => 5 << 20,
             "ReceiveMessage" => 64 << 10,
@@ -85,7 +85,7 @@ fn every_mqtt_packet_stays_within_the_memory_of_a_gateway() {
         (0xA2, b"\0\x01\0", b"\0\x01t", b""),
         (0xE0, b"\0", property, b""),
     ];
-    for (first, head, element, tail) in packets.repeat(setting("FRONTEND_ROUNDS", 1) as usize) {
+    for (first, head, element, tail) in packets.repeat(size(1, 5)) {
         let limit: usize = if first == 0x32 { 4 << 20 } else { 128 << 10 };
         let guests = [(); 4].map(|()| {
             let list = element.repeat((limit - 100 - random.below(limit / 8)) / element.len());
@@ -108,8 +108,8 @@ fn every_mqtt_packet_stays_within_the_memory_of_a_gateway() {
 }
 
 fn seeded() -> Random {
-    let seed = setting("FRONTEND_SEED", 1);
-    println!("FRONTEND_SEED={seed}");
+    let seed = seed();
+    println!("SEED={seed}");
     Random::new(seed)
 }
 

@@ -1,11 +1,4 @@
 //! Measures MQTT's throughput and memory on optimised binaries. Run by `make timed`.
-//!
-//! | Variable | Default | Meaning |
-//! |---|---|---|
-//! | `MQTT_CONNECTIONS` | 10,000 | connections whose memory is measured |
-//! | `MQTT_SECONDS` | 5 | duration of each measurement of throughput |
-//! | `MQTT_SESSIONS` | 100,000 | offline sessions, and also retained messages |
-//! | `MQTT_BEHIND`, `MQTT_BACKLOG` | 10,000, 30 | sessions that catch up together; messages for each |
 
 mod sessions;
 mod throughput;

@@ -2,8 +2,8 @@
 
 use mqtt_proto::Pid;
 use mqtt_proto::v5::{Disconnect, Puback, Unsubscribe, UserProperty};
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use tests::mutate::mutate;
 
 use crate::mqtt::client::{CONNECT_V3, Client, bytes, changed, connect_packet, message, subscription, will};
@@ -11,7 +11,8 @@ use crate::mqtt::fixture::Fixture;
 
 #[test]
 fn broken_packets_end_their_own_connection_and_nothing_else() {
-    let (fixture, seed) = (Fixture::start(&[]), setting("MQTT_SEED", 1));
+    let fixture = Fixture::start(&[]);
+    let seed = seed();
     let (mut publisher, mut subscriber) = (fixture.client(), fixture.subscriber("t/healthy"));
     let rich = changed(message("t/a", "text"), |m| {
         m.properties.user_properties.push(UserProperty { name: "a".into(), value: "b".into() });
@@ -36,7 +37,8 @@ fn broken_packets_end_their_own_connection_and_nothing_else() {
         b"\xa2\x05\0\x01\0\x01t",
         b"\xc0\0",
     ];
-    let (dialogues, count) = ([v5, v3.map(Vec::from).into()], setting("MQTT_PACKETS", 600));
+    let dialogues = [v5, v3.map(Vec::from).into()];
+    let count = size(600, 20_000);
     for index in 0..count {
         let mut random = Random::nth(seed, index);
         let mut packets = random.pick(&dialogues).clone();
@@ -52,7 +54,7 @@ fn broken_packets_end_their_own_connection_and_nothing_else() {
         client.stop_writing();
         client.rest();
     }
-    assert!(!fixture.gateway.log().contains("panicked"), "MQTT_SEED={seed}");
+    assert!(!fixture.gateway.log().contains("panicked"), "SEED={seed}");
     assert!(fixture.metric("refusals_total", "malformed") > count as f64 / 10.0);
     publisher.publish(message("t/healthy", "still"));
     assert_eq!(subscriber.line(), "t/healthy still");

@@ -1,8 +1,6 @@
 //! Tests MQTT's guarantees while masters and gateways are killed or frozen, and clients move between gateways.
 //!
 //! `client` and `producer` create the load and record it, `faults` injects the faults, and `audit` checks the records.
-//! `MQTT_KILLS` is the number of faults of the home group's master, and also of gateways. `MQTT_RATE` is the number of
-//! messages per second and publisher.
 
 mod audit;
 mod client;
@@ -14,8 +12,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::gateway::Gateway;
@@ -41,8 +39,9 @@ const CLIENTS: [(&str, Role); 7] = [
 
 #[test]
 fn deliveries_wills_and_retained_messages_survive_faults_of_masters_and_gateways() {
-    let (seed, rounds) = (setting("MQTT_SEED", 1), setting("MQTT_KILLS", 3) as usize);
-    println!("MQTT_SEED={seed}");
+    let seed = seed();
+    let rounds = size(3, 50);
+    println!("SEED={seed}");
     let (fixture, begun) = (start(), Instant::now());
     let load = Load::start(&fixture, seed);
     let (mut random, mut injected) = (Random::new(seed), Vec::new());
@@ -54,7 +53,7 @@ fn deliveries_wills_and_retained_messages_survive_faults_of_masters_and_gateways
 
     let report = load.finish(&fixture);
     println!("{:.0?} with {}\n{}", begun.elapsed(), faults::summary(&injected), report.summary);
-    assert!(report.violations.is_empty(), "MQTT_SEED={seed}\n{}", report.first_violations());
+    assert!(report.violations.is_empty(), "SEED={seed}\n{}", report.first_violations());
     [&fixture.gateway, &fixture.other]
         .iter()
         .for_each(|gateway| assert!(!gateway.log().contains("panicked")));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use testkit::setting::setting;
+use testkit::campaign;
 use testkit::timed::is_timed;
 use testkit::wait::{until, until_within};
 use tests::group::{Group, Setup};
@@ -16,10 +16,16 @@ use crate::replication::{assert_has_everything, plan};
 /// Timeout for the longest catch-up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3_600);
 
+/// Size of the log in a campaign.
+const LONG_LOG_BYTES: u64 = if cfg!(debug_assertions) { 512 << 20 } else { 10 << 30 };
+
+/// Throttle in a campaign. An unoptimised build might not reach the higher one.
+const LONG_BYTES_PER_SECOND: u64 = if cfg!(debug_assertions) { 16 << 20 } else { 100 << 20 };
+
 #[test]
 fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that() {
-    let size = setting("CATCH_UP_MIB", 96) << 20;
-    let throttle = setting("CATCH_UP_BYTES_PER_SECOND", 16 << 20);
+    let size = campaign::size(96 << 20, LONG_LOG_BYTES);
+    let throttle = campaign::size(16 << 20, LONG_BYTES_PER_SECOND);
     let (throttle_text, segment) = (throttle.to_string(), (size / 8).clamp(16 << 20, 1 << 30).to_string());
     // A small cache, so that what the slave lacks comes from the disk.
     let config = [

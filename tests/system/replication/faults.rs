@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::codes::ResponseCode;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::timed::bound;
 use testkit::wait::until;
 use tests::group::{Group, Setup};
@@ -187,7 +187,8 @@ impl Default for Fault {
 
 fn run_with_fault(fault: &Fault) {
     for sync in [false, true] {
-        let (times, seed) = (setting("SLAVE_FAULTS", 1), setting("REPLICATION_SEED", 1));
+        let times: u64 = size(1, 10);
+        let seed = seed();
         // A small disk holds the messages of one round.
         let per_group = if fault.slave_disk.is_some() { 1 } else { times };
         for first in (0..times).step_by(per_group.max(1) as usize) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::{until, until_within};
 use tests::connection::Connection;
 use tests::group::{Group, Implementation, Setup};
@@ -23,6 +23,9 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A Java broker that has just started may fail on an internal list that is still empty. The request is retried.
 const JAVA_STARTUP_ERRORS: &[&str] =
     &["refused GET_BROKER_RUNTIME_INFO: 1 SYSTEM_ERROR, java.util.NoSuchElementException"];
+
+/// Messages in a campaign. A million take about 4 GB on each side.
+const LONG_MESSAGES: u64 = if cfg!(debug_assertions) { 200_000 } else { 1_000_000 };
 
 #[test]
 fn a_java_slave_follows_our_master_asynchronously() {
@@ -45,7 +48,8 @@ fn our_slave_follows_a_java_master_with_sync_double_write() {
 }
 
 fn follow_through_cuts(master: Implementation, slave: Implementation, sync: bool) {
-    let (messages, cuts) = (setting("MESSAGES", 20_000), setting("CUTS", 2));
+    let messages = size(20_000, LONG_MESSAGES);
+    let cuts = size(2, 10);
     // Uses the production segment size if there is enough data to fill several, and small segments otherwise.
     let segment = if messages >= 1_000_000 { "1073741824" } else { "16777216" };
     let config = [("mappedFileSizeCommitLog", segment), ("slaveTimeout", "1000")];

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
@@ -20,7 +20,8 @@ const LAG: &str = "gantry_broker_follower_lag_bytes";
 #[test]
 fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kill() {
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
-    let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
+    let kills = size(3, 30);
+    let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
     for kill in 0..kills {
@@ -38,7 +39,8 @@ fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kil
 #[test]
 fn async_replication_loses_at_most_the_reported_lag() {
     let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
-    let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
+    let kills = size(3, 30);
+    let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let mut load = Load::start(&ledger, &plan(&group));
     for kill in 0..kills {
@@ -76,7 +78,8 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
     // So slow that it is never done between two kills.
     let config = [CONFIG, &[("haCatchUpBytesPerSecond", "2097152")]].concat();
     let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
-    let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
+    let kills = size(3, 30);
+    let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: Sizes::Mixed, ..plan(&group) });
     until("the master to have a log", || (group.master.end() > (8 + 4 * kills) << 20).then_some(()));
@@ -122,7 +125,7 @@ fn settled_end(group: &Group) -> u64 {
 }
 
 fn finish(group: &Group, ledger: &Arc<Ledger>, load: Load) {
-    load_for_a_while(ledger, &mut Random::new(1));
+    load_for_a_while(ledger, &mut Random::new(seed()));
     load.stop();
     let compared = group.assert_logs_identical();
     for member in [&group.master, group.slave()] {

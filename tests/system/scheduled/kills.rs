@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::pending_messages::{self, PendingMessages, StopOnDrop};
@@ -23,7 +23,8 @@ fn kill_with_pending_messages(setup: &Setup<'_>) {
     let small = [("mappedFileSizeCommitLog", "4194304"), ("maxMessageSize", "1048576")];
     let config = [pending_messages::CONFIG, &small].concat();
     let group = Group::start(&Setup { config: &config, ..setup.clone() });
-    let (kills, seed) = (setting("WAITING_KILLS", 3), setting("WAITING_SEED", 1));
+    let kills = size(3, 20);
+    let seed = seed();
     let (waiting, addr) = (PendingMessages::default(), group.master.addr());
     let (stop_sending, stop_answering) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {

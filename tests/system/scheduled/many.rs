@@ -11,7 +11,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::names::retry_topic;
 use protocol::requests::Fields;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::{until, until_within};
 use tests::connection::{Connection, Response};
 use tests::group::{Group, Setup};
@@ -46,9 +46,13 @@ pub fn send_pipelined(addr: &str, topic: &str, count: u64, properties: impl Fn(u
     u64::from_str_radix(&last[last.len() - 16..], 16).expect("an offset id")
 }
 
+/// Delayed messages in a campaign. The published figures are from an optimised build.
+const LONG_DELAYED_MESSAGES: u64 = if cfg!(debug_assertions) { 50_000 } else { 1_000_000 };
+
 #[test]
 fn plain_sends_continue_while_all_consumer_groups_fail_and_get_retries() {
-    let (groups, time) = (setting("FAILING_GROUPS", 50), Duration::from_secs(setting("FAILING_SECONDS", 2)));
+    let groups = size(50, 1_000);
+    let time = Duration::from_secs(size(2, 10));
     let group = start(&[("messageDelayLevel", "1s 1s 1s 1s")]);
     let addr = group.master.addr();
     let offset = send_pipelined(&addr, "Hard", 1, |_| String::new()).to_string();
@@ -147,7 +151,7 @@ fn latency(addr: &str, time: Duration, beside: impl FnOnce(&AtomicBool) + Send) 
 
 #[test]
 fn after_a_restart_every_open_transaction_is_checked_once_per_round() {
-    let count = setting("OPEN_HALVES", 2_000);
+    let count: u64 = size(2_000, 100_000);
     let group = start(&[
         ("transactionTimeOut", "100"),
         ("transactionCheckInterval", "3000"),
@@ -223,7 +227,7 @@ fn after_a_restart_every_open_transaction_is_checked_once_per_round() {
 
 #[test]
 fn many_delayed_messages_are_all_delivered_and_none_early() {
-    let count = setting("DELAYED_MESSAGES", 5_000);
+    let count: u64 = size(5_000, LONG_DELAYED_MESSAGES);
     // Long enough that all messages are pending at the same time.
     let delay = Duration::from_secs(2 + count / 20_000);
     let level = format!("{}s", delay.as_secs());

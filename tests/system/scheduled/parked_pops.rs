@@ -1,8 +1,8 @@
-//! Measures the cost of sends while many POP requests are suspended. `PARKED_POPS` and `PARKED_SENDS` set the counts.
+//! Measures the cost of sends while many POP requests are suspended.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
@@ -15,7 +15,8 @@ const GROUPS: u64 = 10;
 
 #[test]
 fn suspended_pops_are_not_woken_by_unrelated_sends() {
-    let (pops, sends) = (setting("PARKED_POPS", 200), setting("PARKED_SENDS", 1_000));
+    let pops = size(200, 10_000);
+    let sends = size(1_000, 50_000);
     let group = Group::start(&Setup { slaves: 0, ..Setup::default() });
     let (broker, addr) = (&group.master, group.master.addr());
     let parked = |count: u64| {

@@ -1,5 +1,5 @@
 //! Kills the master while consumers pop. No message may be lost, and an acknowledged message may be redelivered only if
-//! the kill followed within 5 s. `POP_KILLS` sets the number of kills.
+//! the kill followed within 5 s.
 
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
@@ -12,8 +12,8 @@ use protocol::message::{Decoded, Record, decode};
 use protocol::properties;
 use protocol::requests::Fields;
 use rustix::process::Signal;
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::connection::Connection;
@@ -45,11 +45,10 @@ fn kill_while_popping(options: &Options<'_>) {
         for member in members.iter().cycle().take(3) {
             scope.spawn(|| repeat(member, &stop_popping, |talk| ledger.consume(talk)));
         }
-        for kill in 0..setting("POP_KILLS", 1) {
+        for kill in 0..size(1, 20) {
             ledger.wait_for_traffic();
             // Long enough that some acknowledgements are too old to be forgotten.
-            let pause =
-                MAY_REPEAT_MS as usize + 1_000 + Random::nth(setting("WAITING_SEED", 1), kill).below(1_000);
+            let pause = MAY_REPEAT_MS as usize + 1_000 + Random::nth(seed(), kill).below(1_000);
             std::thread::sleep(Duration::from_millis(pause as u64));
             ledger.wait_for_traffic();
             let (master, before) = (until("a master", || cluster.routed_master(0)), now_ms());

@@ -11,7 +11,7 @@ use protocol::header::Serialization;
 use protocol::message::{Decoded, decode};
 use protocol::properties::{self, names};
 use protocol::requests::Fields;
-use testkit::setting::setting;
+use testkit::campaign::size;
 use testkit::timed::is_timed;
 use testkit::wait::until_within;
 use tests::connection::Connection;
@@ -25,9 +25,12 @@ use crate::scheduled::many::{BULK_TIMEOUT, send_pipelined};
 /// Number of sends that are encoded once and written repeatedly.
 const ROUND: u64 = 1_000;
 
+/// Pending timers in a campaign. The published figures are from an optimised build.
+const LONG_TIMERS: u64 = if cfg!(debug_assertions) { 100_000 } else { 10_000_000 };
+
 #[test]
 fn many_pending_timers_are_cheap_and_due_ones_are_delivered() {
-    let rounds = setting("PENDING_TIMERS", 5_000).div_ceil(ROUND);
+    let rounds = size(5_000, LONG_TIMERS).div_ceil(ROUND);
     let (count, in_memory) = (rounds * ROUND, (rounds * ROUND / 8).clamp(256, 32_768).to_string());
     let start = || {
         Group::start(&Setup {

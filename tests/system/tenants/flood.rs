@@ -4,8 +4,8 @@ use protocol::codes::RequestCode as Code;
 use protocol::header::Serialization;
 use protocol::requests::Fields;
 use serde_json::{Value, json};
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use tests::server::Server;
 
 use super::{User, assert_ok, pairs, start_group};
@@ -36,8 +36,8 @@ const FIELDS: &str = "topic=eve group=eve consumerGroup=eve groupName=eve-old pr
 
 #[test]
 fn large_and_repeated_fields_exhaust_no_server_and_other_users_are_served() {
-    let seed = setting("FLOOD_SEED", 1);
-    println!("replay with FLOOD_SEED={seed}");
+    let seed = seed();
+    println!("replay with SEED={seed}");
     let (group, mut random) = (start_group(&LIMITS), Random::new(seed));
     let master = group.wait_healthy();
     let [master, slave] = [master, group.next(master)].map(|member| group.broker(member));
@@ -66,7 +66,7 @@ fn large_and_repeated_fields_exhaust_no_server_and_other_users_are_served() {
         deliver(&mut senders[0][0], Code::HEART_BEAT, &[], &body);
         check(&body[..60]);
     }
-    for round in 0..setting("FLOOD_ROUNDS", 1) {
+    for round in 0..size(1, 50) {
         for &code in Code::ALL {
             let template = body_of(code);
             for _ in 0..if template.is_null() { 1 } else { 3 } {

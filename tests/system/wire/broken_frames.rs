@@ -4,8 +4,8 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use protocol::frame::{Decoded, decode};
+use testkit::campaign::{seed, size};
 use testkit::random::Random;
-use testkit::setting::setting;
 use tests::connection::Connection;
 use tests::healthy::Healthy;
 use tests::mutate::mutate;
@@ -48,10 +48,10 @@ fn broken_frames_end_their_own_connection_and_nothing_else() {
 
 /// Sends this thread's share of the frames, several to a connection while it lasts.
 fn attack(addr: &str, samples: &[Sample], thread: u64) {
-    let seed = setting("WIRE_SEED", 1);
+    let seed = seed();
     let good = frames(samples);
     let mut random = Random::nth(seed, thread);
-    let mut left = setting("WIRE_FRAMES", 10_000) / THREADS;
+    let mut left: u64 = size(10_000, 100_000) / THREADS;
     while left > 0 {
         let mut talk =
             Connection::connect(addr).unwrap_or_else(|e| panic!("seed {seed}, thread {thread}: {addr}: {e}"));

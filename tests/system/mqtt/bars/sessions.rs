@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use mqtt_proto::v5::{Disconnect, Publish};
-use testkit::setting::setting;
 use testkit::timed::bound;
 use testkit::wait::until;
 use tests::gateway::Gateway;
@@ -26,7 +25,8 @@ fn offline_sessions_and_retained_messages_fit_in_memory_and_survive_a_failover()
     let setup = Setup { members: 2, program: Program::MeasuredBroker, config, ..Setup::default() };
     let group = Group::start(&setup);
     let gateway = Gateway::start(&group.names.addr(), &[]);
-    let (count, payload) = (setting("MQTT_SESSIONS", 100_000) as usize, vec![7; PAYLOAD_BYTES]);
+    let count = 100_000;
+    let payload = vec![7; PAYLOAD_BYTES];
     create_sessions(gateway.mqtt, count, |n| Some(retained(&format!("load/{n}/state"), payload.clone())));
     let first = group.wait_healthy();
     let before = report_memory("the master", group.broker(first), count);
@@ -50,8 +50,9 @@ fn offline_sessions_and_retained_messages_fit_in_memory_and_survive_a_failover()
 #[test]
 #[ignore = "needs optimised binaries in GANTRY_GATEWAY and GANTRY_BROKER; make timed runs it"]
 fn sessions_that_are_behind_catch_up_together() {
-    let (bench, count, backlog) =
-        (Bench::start("2"), setting("MQTT_BEHIND", 10_000) as usize, setting("MQTT_BACKLOG", 30) as usize);
+    let bench = Bench::start("2");
+    let count: usize = 10_000;
+    let backlog: usize = 30;
     let port = bench.gateway.mqtt;
     create_sessions(port, count, |_| None);
     let mut publisher = Client::connect(port, |_| {});

@@ -4,7 +4,6 @@ use std::process::Child;
 use std::time::{Duration, Instant};
 
 use tempfile::NamedTempFile;
-use testkit::setting::setting;
 use testkit::tools::tool;
 use testkit::wait::until;
 use tests::command::spawn_with_log;
@@ -20,7 +19,7 @@ type Device = (Client, Vec<u8>);
 #[ignore = "needs optimised binaries in GANTRY_GATEWAY and GANTRY_BROKER; make timed runs it"]
 fn connections_and_throughput_meet_their_targets() {
     let bench = Bench::start("1");
-    let count = setting("MQTT_CONNECTIONS", 10_000) as usize;
+    let count = 10_000;
     let mut devices = connect(bench.gateway.mqtt, count, 1, true);
     exchange(&mut devices, 2);
     let mib = bench.processes()[0].peak() >> 20;
@@ -80,7 +79,7 @@ fn measure<const N: usize>(
     mut turn: impl FnMut(),
 ) -> (f64, [f64; N]) {
     let (begun, before, mut messages) = (Instant::now(), processes.map(cpu_seconds), 0.0);
-    while begun.elapsed() < Duration::from_secs(setting("MQTT_SECONDS", 5)) {
+    while begun.elapsed() < Duration::from_secs(5) {
         turn();
         messages += per_turn as f64;
     }

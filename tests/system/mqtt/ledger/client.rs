@@ -12,8 +12,8 @@ use protocol::binary::Binary;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::mqtt::{ListSessions, SessionPage, SessionSummary};
 use protocol::requests::Fields;
+use testkit::campaign::size;
 use testkit::random::Random;
-use testkit::setting::setting;
 use testkit::wait::until;
 use tests::connection::Connection;
 
@@ -172,8 +172,8 @@ impl LedgerClient {
         let longest_ms = *self.random.pick(&[100, 1_000, 3_000, 6_000]);
         let move_at = Instant::now() + Duration::from_millis(self.random.below(longest_ms));
         let moves = !matches!(self.role, Role::Publisher { moves: false, .. });
-        let (mut publish_at, interval) =
-            (Instant::now(), Duration::from_secs(1) / setting("MQTT_RATE", 30) as u32);
+        let mut publish_at = Instant::now();
+        let interval = Duration::from_secs(1) / size(30, 60);
         // On a slow machine, a client that always moves would never catch up.
         let (catches_up, mut heard_at) = (self.random.one_in(2), Instant::now());
         loop {
