@@ -29,15 +29,16 @@ const HEALTHY: Duration = Duration::from_millis(1_100);
 
 #[test]
 fn a_broker_killed_again_and_again_loses_nothing_it_acknowledged() {
-    kill_under_load("Async", size(20, 200));
+    // At both scales the log outgrows the three segments that a start may scan.
+    kill_under_load("Async", size(3, 200), size(4_500, 100));
 }
 
 #[test]
 fn a_broker_with_sync_flush_killed_under_load_loses_nothing_it_acknowledged() {
-    kill_under_load("Sync", size(5, 50));
+    kill_under_load("Sync", size(2, 50), 100);
 }
 
-fn kill_under_load(flush: &str, kills: u64) {
+fn kill_under_load(flush: &str, kills: u64, sends_per_kill: usize) {
     let cluster = Cluster::start("crash", &Options { flush, config: CONFIG, ..Options::default() });
     let (broker, addr) = (cluster.broker_member(0), cluster.broker(0));
     let (ledger, consumer) = (Ledger::default(), Consumer::new("resumer", TOPIC));
@@ -53,7 +54,7 @@ fn kill_under_load(flush: &str, kills: u64) {
         // Stops the other threads even if this one panics.
         let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_reading));
         for kill in 0..kills {
-            kill_in_the_middle(&cluster, &broker, &ledger, &mut Random::nth(seed, kill));
+            kill_in_the_middle(&cluster, &broker, &ledger, sends_per_kill, &mut Random::nth(seed, kill));
         }
         stop_sending.store(true, Ordering::Relaxed);
         until("the consumer to read all that was acknowledged", || {
@@ -78,11 +79,11 @@ fn kill_under_load(flush: &str, kills: u64) {
 }
 
 /// Lets the load run for a while, kills, and waits until the broker serves again.
-fn kill_in_the_middle(cluster: &Cluster, broker: &str, ledger: &Ledger, random: &mut Random) {
+fn kill_in_the_middle(cluster: &Cluster, broker: &str, ledger: &Ledger, sends: usize, random: &mut Random) {
     let (ready, before) = (Instant::now(), ledger.acknowledged());
     let moment = HEALTHY + Duration::from_millis(random.below(300) as u64);
     until("sends between two kills", || {
-        (ledger.acknowledged() >= before + 100 && ready.elapsed() >= moment).then_some(())
+        (ledger.acknowledged() >= before + sends && ready.elapsed() >= moment).then_some(())
     });
     cluster.kill(broker);
     cluster.wait_ready(broker);

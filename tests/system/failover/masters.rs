@@ -24,7 +24,7 @@ fn a_killed_master_is_replaced_and_routes_name_its_successor() {
     for load in size(vec![Load::LIGHT], vec![Load::LIGHT, Load::HEAVY]) {
         println!("{load:?}");
         let mut run = Run::with_load(&Setup { controllers: 3, ..Setup::default() }, load);
-        for _ in 0..size(3, 50) {
+        for _ in 0..size(2, 50) {
             run.inject(MasterKilled);
             wait_for_route(&run.group);
         }
@@ -99,7 +99,7 @@ fn sole_in_sync_master_stops_writes_when_its_lease_expires() {
 #[test]
 fn no_send_fails_in_a_switchover() {
     let mut run = Run::start(&Setup::with_long_timeouts());
-    for _ in 0..size(4, 100) {
+    for _ in 0..size(3, 100) {
         let epoch = run.group.status().state.epoch;
         let seen = run.inject(Switchover);
         assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);

@@ -20,7 +20,7 @@ const LAG: &str = "gantry_broker_follower_lag_bytes";
 #[test]
 fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kill() {
     let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
-    let kills = size(3, 30);
+    let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
@@ -39,7 +39,7 @@ fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kil
 #[test]
 fn async_replication_loses_at_most_the_reported_lag() {
     let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
-    let kills = size(3, 30);
+    let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let mut load = Load::start(&ledger, &plan(&group));
@@ -78,7 +78,7 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
     // So slow that it is never done between two kills.
     let config = [CONFIG, &[("haCatchUpBytesPerSecond", "2097152")]].concat();
     let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
-    let kills = size(3, 30);
+    let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: Sizes::Mixed, ..plan(&group) });

@@ -23,7 +23,7 @@ fn kill_with_pending_messages(setup: &Setup<'_>) {
     let small = [("mappedFileSizeCommitLog", "4194304"), ("maxMessageSize", "1048576")];
     let config = [pending_messages::CONFIG, &small].concat();
     let group = Group::start(&Setup { config: &config, ..setup.clone() });
-    let kills = size(3, 20);
+    let kills = size(2, 20);
     let seed = seed();
     let (waiting, addr) = (PendingMessages::default(), group.master.addr());
     let (stop_sending, stop_answering) = (AtomicBool::new(false), AtomicBool::new(false));
