@@ -1,8 +1,7 @@
 //! Fuzzes every public decoder with random and mutated input. None may panic, hang, or allocate by an unchecked length.
 //! Runs are seeded, with a fixed number of cases per target.
 //!
-//! `FUZZ_SECONDS` adds that much time, shared by all targets; `FUZZ_SEED` starts another series; `FUZZ_TARGET` names one
-//! target; `FUZZ_CASE` runs one case of it, as a failure prints it.
+//! `FUZZ_TARGET` names the only target to run.
 
 mod archived;
 mod store;
@@ -14,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use targets::{Target, targets};
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 use testkit::timed::bound;
 use tests::mutate::mutate;
@@ -23,27 +23,31 @@ const ADDRESS_SPACE: u64 = 512 << 20;
 /// Time limit per input, sufficient even for a debug build on a busy machine.
 const CASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Broken inputs per target, after its valid ones.
+/// Broken inputs per target and seed, after its valid ones.
 const CASES: u64 = 1_000;
 
 #[test]
 fn no_decoder_panics_hangs_or_trusts_a_length() {
-    let seconds: f64 = setting("FUZZ_SECONDS").unwrap_or(0.0);
-    let seed: u64 = setting("FUZZ_SEED").unwrap_or(1);
-    let only: Option<String> = setting("FUZZ_TARGET");
-    let case: Option<u64> = setting("FUZZ_CASE");
-    limit_address_space();
+    let only = std::env::var("FUZZ_TARGET").ok();
     let targets: Vec<Target> =
         targets().into_iter().filter(|t| only.as_ref().is_none_or(|name| name == t.name)).collect();
     assert!(!targets.is_empty(), "no target is called {only:?}");
-    let share = Duration::from_secs_f64(seconds / targets.len() as f64);
+
+    // The panic hook and the limit of the address space apply to the whole process.
+    Seeds::new(1..2, 100).one_at_a_time().run(|seed| run_seed(&targets, seed));
+}
+
+fn run_seed(targets: &[Target], seed: u64) {
+    limit_address_space();
+
     let mut failed = 0;
     std::panic::set_hook(Box::new(|panic| *last_panic() = panic.to_string()));
-    for target in &targets {
+    for target in targets {
         // Printed first: a failed allocation aborts the process, and this line identifies the target.
-        eprint!("fuzz {:<28}", target.name);
-        match run(target, seed, share, case) {
-            Ok(cases) => eprintln!("ok, {cases} cases"),
+        eprint!("SEED={seed} FUZZ_TARGET={:<28} ", target.name);
+        let cases = target.seeds.len() as u64 + CASES;
+        match (0..cases).try_for_each(|index| run_case(target, seed, index)) {
+            Ok(()) => eprintln!("ok, {cases} cases"),
             Err(reason) => {
                 failed += 1;
                 eprintln!("FAILED\n  {reason}");
@@ -52,20 +56,6 @@ fn no_decoder_panics_hangs_or_trusts_a_length() {
     }
     drop(std::panic::take_hook());
     assert_eq!(failed, 0, "targets failed");
-}
-
-/// Runs one target for its cases and its share of the time, or one case of it.
-fn run(target: &Target, seed: u64, share: Duration, only: Option<u64>) -> Result<u64, String> {
-    if let Some(index) = only {
-        return run_case(target, seed, index).map(|()| 1);
-    }
-    let end = Instant::now() + share;
-    let mut index = 0;
-    while Instant::now() < end || index < target.seeds.len() as u64 + CASES {
-        run_case(target, seed, index)?;
-        index += 1;
-    }
-    Ok(index)
 }
 
 /// Runs one case; it depends on nothing but the seed and the index.
@@ -79,7 +69,7 @@ fn run_case(target: &Target, seed: u64, index: u64) -> Result<(), String> {
         Ok(()) => return Ok(()),
     };
     Err(format!(
-        "{reason}\n  input of {} bytes: {}\n  replay: FUZZ_SEED={seed} FUZZ_TARGET={} FUZZ_CASE={index} make test ONLY='binary(fuzz)'",
+        "{reason}\n  input of {} bytes: {}\n  replay: SEED={seed} FUZZ_TARGET={} make test ONLY='binary(fuzz)'",
         input.len(),
         input
             .iter()
@@ -117,9 +107,4 @@ fn limit_address_space() {
     let pages: u64 = now.split(' ').next().and_then(|pages| pages.parse().ok()).unwrap_or(0);
     let limit = Rlimit { current: Some(pages * 4096 + ADDRESS_SPACE), ..getrlimit(Resource::As) };
     setrlimit(Resource::As, limit).expect("lowering a soft limit is always allowed");
-}
-
-fn setting<T: std::str::FromStr>(name: &str) -> Option<T> {
-    let text = std::env::var(name).ok()?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }

@@ -10,11 +10,7 @@
 //! The `ledger` is checked after every event. In the end everything heals: a message must be acknowledged, all members must
 //! be in sync, and their logs equal.
 //!
-//! | Variable | Meaning |
-//! |---|---|
-//! | `SIM_SEEDS=N`, `SIM_FROM=N` | how many seeds are run, and which is the first |
-//! | `SIM_SEED=N` | runs this one alone, and prints what happens |
-//! | `SIM_MUTANT=Name` | breaks a rule in these runs, so that they fail; see `mutants.rs` |
+//! `SEED=N` runs one seed and prints what happens. `SIM_MUTANT=Name` breaks a rule, so that runs fail; see `mutants.rs`.
 #![allow(clippy::unwrap_used)]
 
 mod controllers;
@@ -31,15 +27,11 @@ mod world;
 
 use ledger::Failure;
 use mutants::MUTANTS;
-use world::World;
+use testkit::campaign::{Seeds, is_replay};
+use world::{Counts, World};
 
-const SEEDS: u64 = 200;
 /// Number of seeds to search when a mutant's pinned seed fails to detect it.
 const SEARCH_SEEDS: u64 = 10_000;
-
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
-}
 
 #[test]
 fn nothing_acknowledged_is_lost_and_every_group_heals() {
@@ -47,22 +39,19 @@ fn nothing_acknowledged_is_lost_and_every_group_heals() {
         let found = MUTANTS.iter().find(|(mutant, _)| format!("{mutant:?}") == name);
         found.unwrap_or_else(|| panic!("SIM_MUTANT={name} is not in tests/sim/mutants.rs")).0
     });
-    let only = number("SIM_SEED");
-    let first = number("SIM_FROM").unwrap_or(0);
-    let seeds = only.map_or(first..first + number("SIM_SEEDS").unwrap_or(SEEDS), |seed| seed..seed + 1);
-    let (mut acknowledged, mut faults, mut disk_faults, mut elections, mut cuts) = (0, 0, 0, 0, 0);
-    for seed in seeds.clone() {
-        let counts = World::new(seed, mutant, only.is_some()).run();
-        let counts =
-            counts.unwrap_or_else(|failure| panic!("{failure}; replay it with SIM_SEED={seed} make sim"));
-        acknowledged += counts.acknowledged;
-        faults += counts.faults;
-        disk_faults += counts.disk_faults;
-        elections += counts.elections;
-        cuts += counts.cuts;
-    }
+
+    let runs = Seeds::new(0..200, 20_000).run(|seed| {
+        World::new(seed, mutant, is_replay()).run().unwrap_or_else(|failure| panic!("seed {seed}: {failure}"))
+    });
+
+    let total = |count: fn(&Counts) -> u64| runs.iter().map(count).sum::<u64>();
     println!(
-        "seeds {seeds:?}: {acknowledged} acknowledged, {faults} faults, {disk_faults} disks damaged, {elections} elections, {cuts} logs truncated"
+        "{} acknowledged, {} faults, {} disks damaged, {} elections, {} logs truncated",
+        total(|run| run.acknowledged),
+        total(|run| run.faults),
+        total(|run| run.disk_faults),
+        total(|run| run.elections),
+        total(|run| run.cuts)
     );
 }
 

@@ -72,6 +72,7 @@ mod tests {
     use std::collections::{BTreeSet, HashMap};
 
     use protocol::mqtt::SessionKey;
+    use testkit::campaign::seed;
     use testkit::random::Random;
 
     use super::super::change::{Change, Presence, Retained, Session};
@@ -102,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_oldest_row_is_at_the_first_place_of_a_full_index() {
-        let (mut state, mut random) = (State::default(), Random::new(1));
+        let (mut state, mut random) = (State::default(), Random::new(seed()));
         let (mut by_row, mut index) = (HashMap::new(), BTreeSet::new());
         for step in 0..8 * ROWS_PER_SCAN as u64 {
             let (place, number) = (Place { offset: step / 7, bytes: 0 }, random.below(ROWS_PER_SCAN as u64));

@@ -11,8 +11,8 @@ use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::{self, names};
 use store::disk::memory::MemoryDisk;
 use tempfile::TempDir;
+use testkit::campaign::{Seeds, seed};
 use testkit::random::Random;
-use testkit::setting::setting;
 
 use super::{Cache, journal, maintenance, read};
 use crate::broker::Broker;
@@ -187,8 +187,7 @@ impl Home {
 
 #[test]
 fn a_write_that_is_repeated_after_any_cut_gives_the_state_and_the_messages_of_an_uncut_run() {
-    for seed in 0..setting("MQTT_SEEDS", 2) {
-        println!("seed {seed}");
+    Seeds::new(0..2, 100).run(|seed| {
         let (mut home, mut random) = (Home::new(&[]), Random::new(seed));
         for _ in 0..20 {
             let (gateway, entries) =
@@ -207,7 +206,7 @@ fn a_write_that_is_repeated_after_any_cut_gives_the_state_and_the_messages_of_an
             }
         }
         assert!(home.records(0).1.len() > 30, "most entries must find their session");
-    }
+    });
 }
 
 fn connect(connection: u64, client_id: &str, user: &str, login: &str) -> Entry {
@@ -275,7 +274,7 @@ fn a_journal_of_a_later_format_is_rejected_by_name() {
 fn merged_reads_return_every_record_once_in_the_order_of_the_log() {
     let mut home = Home::new(&[]);
     home.write(0, vec![connect(1, "a", "", "")]);
-    let mut random = Random::new(1);
+    let mut random = Random::new(seed());
     // One queue has far more records than one read takes from it.
     let mut publish = |_| {
         let name = if random.one_in(50) {

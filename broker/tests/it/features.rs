@@ -31,8 +31,7 @@
 //! marks; a copy treated as a delivery; retention before the flush; a copy for a deleted topic; a recall after the
 //! delivery; a run file retained after a truncation. [`timers`] has the scenarios that need longer than a random run.
 //!
-//! `FEATURES_SEEDS=10000 make test ONLY='test(/^features::/)'` runs more seeds. `FEATURES_SEED=7` runs one and prints
-//! its trace.
+//! `SEED=7` runs one seed and prints its trace.
 
 mod checker;
 mod member;
@@ -41,17 +40,15 @@ mod simulation;
 mod timers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use simulation::Simulation;
+use testkit::campaign::{Seeds, is_replay};
 
-/// Default number of runs, which takes a few seconds.
-const DEFAULT_SEEDS: u64 = 300;
 const STEPS: usize = 80;
 
 #[test]
 fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
-    run_seeds(DEFAULT_SEEDS, |simulation| {
+    run_seeds(Seeds::new(0..300, 10_000), |simulation| {
         (0..STEPS).for_each(|_| simulation.step());
         simulation.settle();
     });
@@ -59,36 +56,20 @@ fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
 
 #[test]
 fn random_faults_deliver_timers_once_and_on_time_unless_recalled() {
-    run_seeds(DEFAULT_SEEDS / 3, |simulation| {
+    run_seeds(Seeds::new(0..100, 10_000), |simulation| {
         (0..2 * STEPS).for_each(|_| simulation.step_with_timers());
         simulation.settle_with_timers();
     });
 }
 
-fn run_seeds(default_seeds: u64, scenario: fn(&mut Simulation)) {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    if let Some(seed) = number("FEATURES_SEED") {
-        return run_seed(seed, scenario, true);
-    }
-    let (next, seeds) = (AtomicU64::new(0), number("FEATURES_SEEDS").unwrap_or(default_seeds));
-    let worker = || {
-        let seeds =
-            std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|seed| *seed < seeds);
-        seeds.filter(|seed| catch_unwind(|| run_seed(*seed, scenario, false)).is_err()).collect::<Vec<_>>()
-    };
-    let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    let mut failed: Vec<u64> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
-    failed.sort_unstable();
-    assert!(failed.is_empty(), "{} of {seeds}, replay with FEATURES_SEED=<seed>: {failed:?}", failed.len());
+fn run_seeds(seeds: Seeds, scenario: fn(&mut Simulation)) {
+    seeds.run(|seed| run_seed(seed, scenario));
 }
 
-fn run_seed(seed: u64, scenario: fn(&mut Simulation), print_trace: bool) {
+fn run_seed(seed: u64, scenario: fn(&mut Simulation)) {
     let mut simulation = Simulation::begin(seed);
     let result = catch_unwind(AssertUnwindSafe(|| scenario(&mut simulation)));
-    if print_trace {
+    if is_replay() {
         println!("seed {seed}:\n  {}", simulation.trace.join("\n  "));
     }
     if let Err(panic) = result {

@@ -15,6 +15,7 @@ use protocol::json::JsonBody;
 use protocol::{message, properties};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::campaign::size;
 
 use crate::consumer_lag::{lags, scrape};
 use crate::support::member::Member;
@@ -625,15 +626,12 @@ async fn lag_age_covers_only_the_lite_topics_that_a_group_consumes() {
     assert!(age() >= 0.1);
 }
 
-/// With `LITE_TOPICS=65536`, alone and with `--nocapture`, this measures the memory that the manual states.
+/// In a campaign, this measures the memory that the manual states.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_holds_as_many_lite_topics_as_it_is_set_to() {
-    let count = std::env::var("LITE_TOPICS").unwrap_or("100".into());
-    let settings = [
-        ("maxLmqConsumeQueueNum", &*count),
-        ("tailCacheBytes", "1MiB"),
-        ("mappedFileSizeCommitLog", "64MiB"),
-    ];
+    let count = size("100", "65536");
+    let settings =
+        [("maxLmqConsumeQueueNum", count), ("tailCacheBytes", "1MiB"), ("mappedFileSizeCommitLog", "64MiB")];
     let (_dir, member, mut c) = start(&settings, &[]).await;
     let names: Vec<String> = (0..count.parse().unwrap()).map(|n: u32| format!("{n:032}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

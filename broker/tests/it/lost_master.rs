@@ -4,6 +4,7 @@
 use broker::role::TargetRole;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded};
+use testkit::campaign::size;
 
 use crate::support::member::Member;
 use crate::support::{Response, Wire, until, with_deadline};
@@ -13,9 +14,9 @@ const DOUBLE_WRITE: [(&str, &str); 3] =
 /// Number of requests of each kind: explicit topic creation, group creation, and topic creation by a send.
 const REQUESTS: usize = 200;
 
-/// Returns how many masters die in a test.
+/// Returns how many masters die in a test. The second one has itself recovered from a crash or been promoted.
 fn masters() -> usize {
-    std::env::var("LOST_MASTERS").map_or(8, |text| text.parse().expect("LOST_MASTERS is a number"))
+    size(2, 20)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

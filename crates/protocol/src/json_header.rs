@@ -226,6 +226,7 @@ pub(crate) fn plain_prefix(word: [u8; WORD]) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use testkit::campaign::Seeds;
     use testkit::random::Random;
 
     use super::*;
@@ -316,9 +317,13 @@ mod tests {
 
     #[test]
     fn both_parsers_agree_on_random_headers() {
+        Seeds::new(0..1, 100).run(compare_random_headers);
+    }
+
+    fn compare_random_headers(seed: u64) {
         let (mut accepted, mut entries) = (0, Vec::new());
-        for seed in 0..20_000 {
-            let mut random = Random::new(seed);
+        for index in 0..20_000 {
+            let mut random = Random::new(seed.wrapping_mul(20_000).wrapping_add(index));
             let mut text = random_header(&mut random).into_bytes();
             if random.one_in(3) {
                 let at = random.below(text.len());

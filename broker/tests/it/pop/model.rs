@@ -18,15 +18,13 @@
 //! | no snapshot follows a checkpoint that failed | 11 |
 //! | checkpoints are not read | 84 |
 //! | a queue's POP state survives a reset | 26 |
-//!
-//! `POP_SEEDS=10000` runs more seeds, `POP_SEED=7` just one.
 
 use std::collections::BTreeMap;
-use std::panic::catch_unwind;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::requests::PopMessage;
 use store::disk::faulty::Fault;
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 
 use crate::pop::fixture::{self, Delivery, Fixture, INVISIBLE_MS, QUEUES, request};
@@ -36,10 +34,7 @@ const STEPS: usize = 150;
 
 #[test]
 fn random_faults_redeliver_unacknowledged_messages_and_no_acknowledged_ones() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let seeds = number("POP_SEED").map_or(0..number("POP_SEEDS").unwrap_or(100), |seed| seed..seed + 1);
-    let failed: Vec<u64> = seeds.filter(|seed| catch_unwind(|| run_seed(*seed)).is_err()).collect();
-    assert!(failed.is_empty(), "{} runs failed, replay with POP_SEED=<seed>: {failed:?}", failed.len());
+    Seeds::new(0..100, 3_000).run(run_seed);
 }
 
 fn run_seed(seed: u64) {

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use protocol::names::TIMER_TOPIC;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use testkit::campaign::Seeds;
 
 use self::master::{Fake, HOUR_MS, START_MS, Sent};
 
@@ -65,75 +66,71 @@ fn fill(master: &Fake, topic: &str, segments: u64) -> Vec<Sent> {
     sent
 }
 
-#[tokio::test(start_paused = true)]
-async fn random_logs_are_rebuilt_and_searched_exactly() {
-    for seed in 0..12 {
-        let mut random = StdRng::seed_from_u64(seed);
-        let master = Fake::new(SEGMENT, if seed % 2 == 0 { Codec::default() } else { encrypted() });
-        master.set_retention(72, &[("B", 1000)]);
-        let writer = master.begin().await;
-        let (mut live, mut deleted) = (BTreeMap::<_, Vec<Sent>>::new(), Vec::new());
-        for _ in 0..400 {
-            let topic = ["A", "A", "A", "B", "B", "Rare", TIMER_TOPIC][random.random_range(0..7)];
-            match random.random_range(0..100) {
-                0 => {
-                    master.delete(topic);
-                    deleted.extend(
-                        live.extract_if(.., |(name, _), _| *name == topic).flat_map(|(_, sent)| sent),
-                    );
-                }
-                1..5 => master.archive(&writer).await,
-                5..20 => master.advance(random.random_range(0..HOUR_MS)),
-                _ if topic == "Rare" && random.random_bool(0.8) => {}
-                _ => {
-                    let (queue, key) =
-                        (random.random_range(0..3), format!("k{}", random.random_range(0..20)));
-                    let body = vec![random.random(); random.random_range(0..600)];
-                    live.entry((topic, queue)).or_default().push(master.send(topic, queue, &key, &body));
-                }
-            }
-        }
-        master.end_segment();
-        master.archive(&writer).await;
-        let (reader, log) = (master.reader(&writer), master.log());
-        assert_eq!(reader.state.timeline.packed_end(), log.len() as u64, "seed {seed}");
-        assert!(rebuilt(&reader, 0..log.len() as u64).await.unwrap() == log, "seed {seed}");
+#[test]
+fn random_logs_are_rebuilt_and_searched_exactly() {
+    Seeds::new(0..12, 500).run(rebuild_and_search_a_random_log);
+}
 
-        for ((topic, queue), sent) in &live {
-            let from_ms = retained_from(sent[random.random_range(0..sent.len())].time_ms, 0);
-            let scope = Scope { from_ms, ..scope(topic) };
-            let sent: Vec<_> =
-                sent.iter().filter(|sent| sent.time_ms >= from_ms && *topic != TIMER_TOPIC).collect();
-            let what = format!("seed {seed}, queue {queue} of {topic}");
-            assert_eq!(consume(&reader, &scope, *queue).await, Ok(positions(sent.clone())), "{what}");
-            let first = sent.first().map(|first| first.offset);
-            assert_eq!(reader.first_offset(&scope, *queue).await, Ok(first), "{what}");
-            for one in &sent {
-                let records = reader.records(&scope, *queue, one.offset).await.unwrap().unwrap();
-                assert!(records.bytes.starts_with(&one.bytes), "{what}");
-                assert_eq!(reader.record_at(one.physical).await, Ok(Some(one.bytes.clone())), "{what}");
-                assert_eq!(reader.record_at(one.physical + 1).await, Ok(None), "{what}");
-                for time_ms in [one.time_ms, one.time_ms + 1] {
-                    let expected = sent.iter().find(|sent| sent.time_ms >= time_ms).map(|sent| sent.offset);
-                    assert_eq!(
-                        reader.offset_at(&scope, *queue, time_ms, u64::MAX).await,
-                        Ok(expected),
-                        "{what}"
-                    );
-                }
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn rebuild_and_search_a_random_log(seed: u64) {
+    let mut random = StdRng::seed_from_u64(seed);
+    let master = Fake::new(SEGMENT, if seed % 2 == 0 { Codec::default() } else { encrypted() });
+    master.set_retention(72, &[("B", 1000)]);
+    let writer = master.begin().await;
+    let (mut live, mut deleted) = (BTreeMap::<_, Vec<Sent>>::new(), Vec::new());
+    for _ in 0..400 {
+        let topic = ["A", "A", "A", "B", "B", "Rare", TIMER_TOPIC][random.random_range(0..7)];
+        match random.random_range(0..100) {
+            0 => {
+                master.delete(topic);
+                deleted.extend(live.extract_if(.., |(name, _), _| *name == topic).flat_map(|(_, sent)| sent));
+            }
+            1..5 => master.archive(&writer).await,
+            5..20 => master.advance(random.random_range(0..HOUR_MS)),
+            _ if topic == "Rare" && random.random_bool(0.8) => {}
+            _ => {
+                let (queue, key) = (random.random_range(0..3), format!("k{}", random.random_range(0..20)));
+                let body = vec![random.random(); random.random_range(0..600)];
+                live.entry((topic, queue)).or_default().push(master.send(topic, queue, &key, &body));
             }
         }
-        let ends: Vec<_> =
-            (0..3).map(|queue| live.get(&("A", queue)).map_or(0, |sent| sent.len() as u64)).collect();
-        for key in ["k0", "k1", "k2"] {
-            let of_topic = live.iter().filter(|((topic, _), _)| *topic == "A").flat_map(|(_, sent)| sent);
-            let mut expected: Vec<_> = of_topic.filter(|sent| sent.key == key).collect();
-            expected.sort_by_key(|sent| std::cmp::Reverse(sent.physical));
-            let expected: Vec<_> = expected.iter().map(|sent| sent.bytes.clone()).collect();
-            let found =
-                reader.find_by_key((&scope("A"), &ends, u64::MAX), key, 0..=i64::MAX, (99, 1 << 20)).await;
-            assert_eq!(found.unwrap().records, expected, "seed {seed}, {} were deleted", deleted.len());
+    }
+    master.end_segment();
+    master.archive(&writer).await;
+    let (reader, log) = (master.reader(&writer), master.log());
+    assert_eq!(reader.state.timeline.packed_end(), log.len() as u64, "seed {seed}");
+    assert!(rebuilt(&reader, 0..log.len() as u64).await.unwrap() == log, "seed {seed}");
+
+    for ((topic, queue), sent) in &live {
+        let from_ms = retained_from(sent[random.random_range(0..sent.len())].time_ms, 0);
+        let scope = Scope { from_ms, ..scope(topic) };
+        let sent: Vec<_> =
+            sent.iter().filter(|sent| sent.time_ms >= from_ms && *topic != TIMER_TOPIC).collect();
+        let what = format!("seed {seed}, queue {queue} of {topic}");
+        assert_eq!(consume(&reader, &scope, *queue).await, Ok(positions(sent.clone())), "{what}");
+        let first = sent.first().map(|first| first.offset);
+        assert_eq!(reader.first_offset(&scope, *queue).await, Ok(first), "{what}");
+        for one in &sent {
+            let records = reader.records(&scope, *queue, one.offset).await.unwrap().unwrap();
+            assert!(records.bytes.starts_with(&one.bytes), "{what}");
+            assert_eq!(reader.record_at(one.physical).await, Ok(Some(one.bytes.clone())), "{what}");
+            assert_eq!(reader.record_at(one.physical + 1).await, Ok(None), "{what}");
+            for time_ms in [one.time_ms, one.time_ms + 1] {
+                let expected = sent.iter().find(|sent| sent.time_ms >= time_ms).map(|sent| sent.offset);
+                assert_eq!(reader.offset_at(&scope, *queue, time_ms, u64::MAX).await, Ok(expected), "{what}");
+            }
         }
+    }
+    let ends: Vec<_> =
+        (0..3).map(|queue| live.get(&("A", queue)).map_or(0, |sent| sent.len() as u64)).collect();
+    for key in ["k0", "k1", "k2"] {
+        let of_topic = live.iter().filter(|((topic, _), _)| *topic == "A").flat_map(|(_, sent)| sent);
+        let mut expected: Vec<_> = of_topic.filter(|sent| sent.key == key).collect();
+        expected.sort_by_key(|sent| std::cmp::Reverse(sent.physical));
+        let expected: Vec<_> = expected.iter().map(|sent| sent.bytes.clone()).collect();
+        let found =
+            reader.find_by_key((&scope("A"), &ends, u64::MAX), key, 0..=i64::MAX, (99, 1 << 20)).await;
+        assert_eq!(found.unwrap().records, expected, "seed {seed}, {} were deleted", deleted.len());
     }
 }
 

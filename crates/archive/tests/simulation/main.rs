@@ -14,11 +14,7 @@
 //! | With `maxLag`, a displaced site acknowledges nothing once the other has | `site` |
 //! | After healing, both sites catch up, and the archive holds no unnamed object | `world` |
 //!
-//! | Variable | Meaning |
-//! |---|---|
-//! | `SIM_SEEDS=N`, `SIM_FROM=N` | how many seeds are run, and which is the first |
-//! | `SIM_SEED=N` | runs this one alone, and prints what happens |
-//! | `SIM_MUTANT=Name` | breaks a rule in these runs, so that they fail; see `mutants.rs` |
+//! `SEED=N` runs one seed and prints what happens. `SIM_MUTANT=Name` breaks a rule, so that runs fail; see `mutants.rs`.
 #![allow(clippy::unwrap_used)]
 
 mod bucket;
@@ -35,14 +31,11 @@ mod witness;
 mod world;
 
 use mutants::MUTANTS;
-use testkit::setting::setting;
+use testkit::campaign::{Seeds, is_replay};
 use world::{Counts, Failure, run};
 
-const SEEDS: u64 = 200;
 /// Number of seeds to search when a mutant's pinned seed fails to detect it.
 const SEARCH_SEEDS: u64 = 3_000;
-/// Failed seeds after which a run stops.
-const MAX_FAILURES: usize = 20;
 
 #[test]
 fn nothing_acknowledged_is_lost_and_every_archive_heals() {
@@ -50,22 +43,17 @@ fn nothing_acknowledged_is_lost_and_every_archive_heals() {
         let found = MUTANTS.iter().find(|(mutant, _)| format!("{mutant:?}") == name);
         found.unwrap_or_else(|| panic!("SIM_MUTANT={name} is not in mutants.rs")).0
     });
-    let is_replay = std::env::var("SIM_SEED").is_ok();
-    let first = setting("SIM_SEED", setting("SIM_FROM", 0));
-    let seeds = first..first + if is_replay { 1 } else { setting("SIM_SEEDS", SEEDS) };
-    let (mut totals, mut failures) = (Counts::new(), Vec::new());
-    for seed in seeds.clone() {
-        match run(seed, mutant, is_replay) {
-            Ok(counts) => counts.into_iter().for_each(|(what, n)| *totals.entry(what).or_default() += n),
-            Err(failure) => failures.push(format!("{failure:?}; replay it with SIM_SEED={seed} make sim")),
-        }
-        if failures.len() == MAX_FAILURES {
-            break;
-        }
+
+    let runs = Seeds::new(0..200, 10_000)
+        .run(|seed| run(seed, mutant, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e:?}")));
+
+    let mut totals = Counts::new();
+    for (what, count) in runs.into_iter().flatten() {
+        *totals.entry(what).or_default() += count;
     }
-    println!("seeds {seeds:?}: {totals:#?}");
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
-    if seeds.end - seeds.start >= SEEDS {
+    println!("{totals:#?}");
+
+    if !is_replay() {
         let expected = [
             "rewinds",
             "handovers",
@@ -103,7 +91,7 @@ fn every_mutant_is_found() {
             Err(Failure::Unsafe(what)) => Some((seed, what)),
             _ => None,
         };
-        let mut seeds = std::iter::once(pinned).chain(0..setting("SIM_SEEDS", SEARCH_SEEDS));
+        let mut seeds = std::iter::once(pinned).chain(0..SEARCH_SEEDS);
         let Some((seed, what)) = seeds.find_map(breaks) else {
             survivors.push(mutant);
             continue;

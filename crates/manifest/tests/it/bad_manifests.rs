@@ -1,6 +1,7 @@
 //! Checks the exact error messages for invalid manifests.
 
 use manifest::load;
+use testkit::campaign::Seeds;
 
 fn problems(text: &str) -> Vec<String> {
     match load(text) {
@@ -777,8 +778,12 @@ fn yaml_alias_bomb_is_rejected() {
 
 #[test]
 fn mutated_manifests_never_panic() {
+    Seeds::new(1..2, 50).run(load_mutated_manifests);
+}
+
+fn load_mutated_manifests(seed: u64) {
     let good = include_str!("../../../../deploy/2m-sync-flush.yaml");
-    let mut generator = testkit::random::Random::new(1);
+    let mut generator = testkit::random::Random::new(seed);
     let mut random = move |end: usize| generator.below(end);
     let pieces =
         ["", "{", "}", "[", ":", " ", "\n", "\"", "0", "-", "&a", "*a", "~", "\u{fffd}", "---\n", "!!x "];

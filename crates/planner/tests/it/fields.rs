@@ -10,6 +10,7 @@ use planner::labels::{
 };
 use planner::object::{Kind, Object};
 use serde_json::{Value, json};
+use testkit::campaign::size;
 
 use crate::model::kubernetes::World;
 use crate::model::operator::settle;
@@ -414,10 +415,10 @@ fn every_listener_field_has_its_documented_effect() {
     }
 }
 
-/// Tests only one field for each set of restarted roles, unless `FIELDS=all` is set.
+/// Tests only one field for each set of restarted roles, except in a campaign.
 #[test]
 fn reverting_a_change_restores_the_original_state() {
-    let all = std::env::var("FIELDS").is_ok_and(|fields| fields == "all");
+    let all = size(false, true);
     let mut restarted = BTreeSet::new();
     let mut changes = Vec::new();
     for (path, value, effect) in rows() {

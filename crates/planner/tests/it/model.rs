@@ -4,8 +4,7 @@
 //! manifest.
 //!
 //! Add the seed of a failing schedule to `seeds.txt`.
-//! `MODEL_SEEDS=1000 make test ONLY='package(planner) & test(/^model::/)'` runs more schedules, and `MODEL_SEED=7` runs
-//! one with its log.
+//! `SEED=7` runs one schedule with its log.
 
 mod access;
 mod archive;
@@ -17,46 +16,16 @@ pub mod random;
 mod scenarios;
 mod user;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-
 use kubernetes::World;
 use random::Random;
+use testkit::campaign::{Seeds, is_replay};
 use user::User;
-
-/// Number of schedules to run by default, which takes at most about 20 s.
-const DEFAULT_SEEDS: u64 = 20;
 
 #[test]
 fn cluster_loses_no_data_and_converges_under_random_faults() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("MODEL_FIRST").unwrap_or(1);
-    let verbose = number("MODEL_SEED");
-    let seeds: Vec<u64> = match verbose {
-        Some(seed) => vec![seed],
-        None => {
-            regression_seeds().chain(first..first + number("MODEL_SEEDS").unwrap_or(DEFAULT_SEEDS)).collect()
-        }
-    };
-    let next = AtomicUsize::new(0);
-    let worker = || {
-        let mut failures = Vec::new();
-        while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let error = run_schedule(*seed, verbose.is_some()).err();
-            failures.extend(error.map(|error| {
-                format!(
-                    "{error}\nseed {seed}: MODEL_SEED={seed} make test ONLY='package(planner) & test(/^model::/)' ARGS=--no-capture"
-                )
-            }));
-        }
-        failures
-    };
-    let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    let failures: Vec<String> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..workers).map(|_| scope.spawn(worker)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
-    println!("{} schedules, {} failed", seeds.len(), failures.len());
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    Seeds::new(1..21, 2_000)
+        .with_regressions(regression_seeds())
+        .run(|seed| run_schedule(seed, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e}")));
 }
 
 /// Returns the seeds that have failed in the past.

@@ -7,6 +7,8 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use testkit::campaign::{seed, size};
 
 use super::assignment::*;
 use super::broker_member_group::*;
@@ -666,6 +668,13 @@ fn the_body_checksum_has_no_sign_bit() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: size(256, 20_000),
+        rng_seed: RngSeed::Fixed(seed()),
+        failure_persistence: None,
+        ..Default::default()
+    })]
+
     #[test]
     fn any_bytes_are_decoded_or_rejected_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = HeartbeatData::decode(&bytes);

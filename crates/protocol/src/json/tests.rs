@@ -1,8 +1,10 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use testkit::campaign::{seed, size};
 
 use super::*;
 
@@ -270,6 +272,13 @@ fn any_tree() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: size(256, 20_000),
+        rng_seed: RngSeed::Fixed(seed()),
+        failure_persistence: None,
+        ..Default::default()
+    })]
+
     #[test]
     fn any_bytes_are_parsed_or_rejected_within_the_depth(text in prop::collection::vec(any::<u8>(), 0..300)) {
         if let Ok(tree) = parse(&text) {
@@ -302,7 +311,12 @@ proptest! {
 
 proptest! {
     // Each case may fill its whole budget of values, so a few cases do.
-    #![proptest_config(ProptestConfig::with_cases(8))]
+    #![proptest_config(ProptestConfig {
+        cases: size(8, 100),
+        rng_seed: RngSeed::Fixed(seed()),
+        failure_persistence: None,
+        ..Default::default()
+    })]
     #[test]
     fn reference_expansion_terminates(paths in prop::collection::vec(r"\$(\.[ab](\[[0-3]\])?){0,3}", 0..8)) {
         let items: Vec<Value> = paths.iter().map(|path| json!({"$ref": path})).collect();

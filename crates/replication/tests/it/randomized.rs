@@ -1,6 +1,6 @@
 //! Randomized test of a master and two slaves, with disconnects, clean shutdowns, kills, power losses and retention on
 //! both sides. Checks that the replicated offset never exceeds what the required members have, that data reported as
-//! durable survives, and that all logs end up identical. Replay a failure with `LIVES_SEED=<seed>`.
+//! durable survives, and that all logs end up identical.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -17,6 +17,7 @@ use store::disk::Disk;
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Store, StoreConfig};
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 use testkit::wait::DEADLINE;
 use testkit::wait::asynchronous::until;
@@ -27,7 +28,6 @@ use tokio::task::JoinHandle;
 
 use crate::support::{StoreLog, append};
 
-const SEEDS: u64 = 12;
 const STEPS: usize = 150;
 const SEGMENT: u64 = 16 << 10;
 /// Long enough that the background threads, which use the real clock, delete nothing.
@@ -171,6 +171,7 @@ fn log_from(store: &Store, begin: u64) -> Vec<u8> {
     log
 }
 
+#[tokio::main(flavor = "multi_thread", worker_threads = 2)]
 async fn run_seed(seed: u64) {
     let mut random = Random::new(seed);
     let required = 2 + random.below(2) as usize;
@@ -229,14 +230,7 @@ async fn run_seed(seed: u64) {
     serving.await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slaves_converge_under_random_failures() {
-    let seeds = match std::env::var("LIVES_SEED") {
-        Ok(seed) => seed.parse().map(|seed| seed..=seed).unwrap(),
-        Err(_) => 0..=std::env::var("LIVES_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()) - 1,
-    };
-    for seed in seeds {
-        println!("LIVES_SEED={seed}");
-        run_seed(seed).await;
-    }
+#[test]
+fn slaves_converge_under_random_failures() {
+    Seeds::new(0..12, 120).run(run_seed);
 }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use replication::{FollowError, Master, MasterConfig, SlaveConfig, SlaveProgress, follow};
 use store::disk::faulty::Fault;
 use store::{AppendLogError, StoreConfig};
+use testkit::campaign::{Seeds, is_replay};
 use testkit::random::Random;
 use testkit::wait::DEADLINE;
 use testkit::wait::asynchronous::until;
@@ -147,50 +148,55 @@ async fn uncached_data_is_read_from_disk() {
     until_equal(&site, &master.site).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn logs_converge_despite_random_disconnects() {
+#[test]
+fn logs_converge_despite_random_disconnects() {
+    let disconnects: u32 = Seeds::new(0..20, 200).run(follow_through_disconnects).iter().sum();
+    assert!(is_replay() || disconnects > 200, "{disconnects} disconnects");
+}
+
+/// Returns the number of disconnects.
+#[tokio::main(flavor = "multi_thread", worker_threads = 2)]
+async fn follow_through_disconnects(seed: u64) -> u32 {
     let mut disconnects = 0;
-    for seed in 0..20 {
-        let mut random = Random::new(seed);
-        let max_transfer_bytes = 4096 << random.below(7);
-        let config = MasterConfig { max_transfer_bytes, ..MasterConfig::default() };
-        let master = TestMaster::start(TestStore::new(SEGMENT), config).await;
-        let (store, done) = (master.site.store.clone(), Arc::new(AtomicBool::new(false)));
-        let finished = done.clone();
-        let sizes = std::thread::spawn(move || {
-            let mut random = Random::new(seed + 1000);
-            for _ in 0..1000 {
-                append(&store, random.below(20) as usize * random.below(400) as usize);
-                if random.below(10) == 0 {
-                    std::thread::yield_now();
-                }
+    let mut random = Random::new(seed);
+    let max_transfer_bytes = 4096 << random.below(7);
+    let config = MasterConfig { max_transfer_bytes, ..MasterConfig::default() };
+    let master = TestMaster::start(TestStore::new(SEGMENT), config).await;
+    let (store, done) = (master.site.store.clone(), Arc::new(AtomicBool::new(false)));
+    let finished = done.clone();
+    let sizes = std::thread::spawn(move || {
+        let mut random = Random::new(seed.wrapping_add(1000));
+        for _ in 0..1000 {
+            append(&store, random.below(20) as usize * random.below(400) as usize);
+            if random.below(10) == 0 {
+                std::thread::yield_now();
             }
-            finished.store(true, Ordering::Release);
-        });
-        let site = TestStore::new(SEGMENT);
-        while !done.load(Ordering::Acquire) || site.store.written() < master.site.store.written() {
-            // Mostly short-lived connections, and some long enough to make progress.
-            let bits = 6 + random.below(13);
-            let relay = limited_relay(master.addr, random.below(1 << bits), random.below(1 << 13)).await;
-            let slave = follow_at(&site, relay, false).await;
-            until("a disconnect or the end of the log", async || {
-                let written = master.site.store.written();
-                let all = done.load(Ordering::Acquire) && site.store.written() == written;
-                all || slave.ended.is_finished()
-            })
-            .await;
-            slave.stop.send_replace(true);
-            let ended = slave.end().await;
-            assert!(
-                matches!(ended, FollowError::Closed { .. } | FollowError::Io { .. } | FollowError::Stopped),
-                "seed {seed}: a disconnect must not cause a protocol error: {ended}"
-            );
-            disconnects += matches!(ended, FollowError::Closed { .. } | FollowError::Io { .. }) as u32;
         }
-        sizes.join().unwrap();
-        until_equal(&site, &master.site).await;
+        finished.store(true, Ordering::Release);
+    });
+    let site = TestStore::new(SEGMENT);
+    while !done.load(Ordering::Acquire) || site.store.written() < master.site.store.written() {
+        // Mostly short-lived connections, and some long enough to make progress.
+        let bits = 6 + random.below(13);
+        let relay = limited_relay(master.addr, random.below(1 << bits), random.below(1 << 13)).await;
+        let slave = follow_at(&site, relay, false).await;
+        until("a disconnect or the end of the log", async || {
+            let written = master.site.store.written();
+            let all = done.load(Ordering::Acquire) && site.store.written() == written;
+            all || slave.ended.is_finished()
+        })
+        .await;
+        slave.stop.send_replace(true);
+        let ended = slave.end().await;
+        assert!(
+            matches!(ended, FollowError::Closed { .. } | FollowError::Io { .. } | FollowError::Stopped),
+            "seed {seed}: a disconnect must not cause a protocol error: {ended}"
+        );
+        disconnects += matches!(ended, FollowError::Closed { .. } | FollowError::Io { .. }) as u32;
     }
-    assert!(disconnects > 200, "{disconnects} disconnects");
+    sizes.join().unwrap();
+    until_equal(&site, &master.site).await;
+    disconnects
 }
 
 /// Relays one connection to `to`, and closes it after `down` bytes from there or `up` bytes to there.

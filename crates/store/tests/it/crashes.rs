@@ -8,6 +8,7 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::RetentionPolicy;
 use store::{AppendError, Batch, Entry, OpenError, ReadError, Store, StoreConfig};
+use testkit::campaign::Seeds;
 
 use crate::harness::{append, content, fill, numbered, numbers, push};
 
@@ -67,7 +68,7 @@ fn topic_keeps_its_messages_if_deletion_fails_on_a_full_disk() {
 
 #[test]
 fn deletion_that_survives_power_loss_does_not_cover_later_appends() {
-    for seed in 0..20 {
+    Seeds::new(0..20, 2_000).run(|seed| {
         let (disk, _) = disks();
         let store = open(&disk);
         fill(&store, 0..40);
@@ -79,7 +80,7 @@ fn deletion_that_survives_power_loss_does_not_cover_later_appends() {
         assert_eq!(append(&store, "T", 0, &numbered(103, 10), 1).unwrap().queue_offset, 3);
         drop(store);
         assert_eq!(numbers(&open(&disk), "T", 0), (100..104).collect::<Vec<_>>(), "seed {seed}");
-    }
+    });
 }
 
 #[test]

@@ -6,9 +6,11 @@ use std::sync::{Arc, OnceLock};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
+use proptest::test_runner::RngSeed;
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::{AppendLogError, Store, StoreConfig, whole_records};
+use testkit::campaign::{seed, size};
 
 use crate::harness::{append, copy_of, numbered};
 
@@ -133,7 +135,12 @@ fn check_append(at: usize, bytes: &[u8]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, failure_persistence: None, ..Default::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: size(1_500, 30_000),
+        rng_seed: RngSeed::Fixed(seed()),
+        failure_persistence: None,
+        ..Default::default()
+    })]
 
     #[test]
     fn damaged_log_ranges_are_rejected_or_persisted(

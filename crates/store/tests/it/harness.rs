@@ -13,11 +13,6 @@ use store::retention::RetentionPolicy;
 use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored, whole_records};
 use testkit::random::Random;
 
-/// Returns the number of seeds for a randomized test: `STORE_SEEDS`, or `default`.
-pub fn seeds(default: u64) -> u64 {
-    testkit::setting::setting("STORE_SEEDS", default)
-}
-
 /// Retention for a store whose threads run. With the default, the tests' old records would expire at 04:00 UTC.
 pub fn keep_everything() -> RetentionPolicy {
     RetentionPolicy { reserved_ms: i64::MAX, force_percent: 101, ..RetentionPolicy::default() }

@@ -1,6 +1,5 @@
 //! Model-based test of the store's guarantees. Runs random appends, flushes, seals, retention, deletions, truncations,
-//! faults, clean shutdowns, kills and power losses. A failure prints its seed; replay it with
-//! `STORE_SEED=<seed> make test ONLY='package(store) & test(/^model::/)'`.
+//! faults, clean shutdowns, kills and power losses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,12 +8,11 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Batch, Store, StoreConfig};
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 
-use crate::harness;
 use crate::harness::{content, number, numbered, push};
 
-const SEEDS: u64 = 300;
 /// Seeds that found a bug. They run in addition to the regular range.
 const REGRESSIONS: [u64; 6] = [6276, 18819, 36708, 56414, 58969, 59882];
 const STEPS: usize = 70;
@@ -22,14 +20,7 @@ const TOPICS: [&str; 3] = ["A", "B", "idle"];
 
 #[test]
 fn store_matches_the_model_under_random_failures() {
-    if let Ok(seed) = std::env::var("STORE_SEED") {
-        return run_seed(seed.parse().unwrap());
-    }
-    let failed: Vec<u64> = (0..harness::seeds(SEEDS))
-        .chain(REGRESSIONS)
-        .filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err())
-        .collect();
-    assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
+    Seeds::new(0..300, 3_000).with_regressions(REGRESSIONS).run(run_seed);
 }
 
 fn run_seed(seed: u64) {

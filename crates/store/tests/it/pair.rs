@@ -1,7 +1,6 @@
 //! Randomized test of a master's and a slave's store, with appends, partial transfers, late deletions, truncations,
 //! retention, faults, clean shutdowns, kills and power losses. Whenever the slave has caught up, both must have the
-//! same content. A failure prints its seed; replay it with
-//! `STORE_SEED=<seed> make test ONLY='package(store) & test(/^pair::/)'`.
+//! same content.
 
 use std::sync::Arc;
 
@@ -10,25 +9,18 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Batch, Store, StoreConfig, whole_records};
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 
-use crate::harness;
 use crate::harness::{append, assert_same, content, follow, numbered, push};
 
-const SEEDS: u64 = 200;
 const STEPS: usize = 80;
 const SEGMENT: u64 = 8192;
 const TOPICS: [&str; 3] = ["A", "B", "idle"];
 
 #[test]
 fn caught_up_slave_equals_its_master() {
-    if let Ok(seed) = std::env::var("STORE_SEED") {
-        return run_seed(seed.parse().unwrap());
-    }
-    let failed: Vec<u64> = (0..harness::seeds(SEEDS))
-        .filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err())
-        .collect();
-    assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
+    Seeds::new(0..200, 3_000).run(run_seed);
 }
 
 fn run_seed(seed: u64) {

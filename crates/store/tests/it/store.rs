@@ -11,6 +11,7 @@ use store::disk::{Create, Disk};
 use store::index::keys;
 use store::retention::RetentionPolicy;
 use store::{AppendError, Batch, Entry, OpenError, Store, StoreConfig};
+use testkit::campaign::Seeds;
 
 const SEGMENT: u64 = 8192;
 
@@ -147,7 +148,7 @@ fn a_closed_store_is_opened_without_a_scan() {
 
 #[test]
 fn power_loss_discards_only_unflushed_data() {
-    for seed in 0..200 {
+    Seeds::new(0..200, 5_000).run(|seed| {
         let disk = MemoryDisk::new(1 << 24);
         let store = open(&disk);
         fill(&store, 0..30 + seed as usize % 20);
@@ -158,7 +159,7 @@ fn power_loss_discards_only_unflushed_data() {
             store.enforce_retention(0);
         }
         drop(store);
-        disk.lose_power(seed * 7919 + 1);
+        disk.lose_power(seed.wrapping_mul(7919).wrapping_add(1));
         let store = open(&disk);
         let present = bodies(&store, "T", 0);
         assert!(present.len() >= flushed_count, "seed {seed}: {} of {flushed_count}", present.len());
@@ -167,7 +168,7 @@ fn power_loss_discards_only_unflushed_data() {
         drop(store);
         let store = open(&disk);
         assert_eq!(bodies(&store, "T", 0).len(), present.len() + 1, "seed {seed}: nothing stale came back");
-    }
+    });
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use frontend::budget::Budget;
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::mqtt::names::{matches, property};
+use testkit::campaign::Seeds;
 use testkit::random::Random;
 
 use super::super::mapping::Content;
@@ -133,7 +134,7 @@ impl Model {
 
 #[test]
 fn every_session_gets_each_message_of_its_subscriptions_once_and_in_order() {
-    for seed in 0..100 {
+    Seeds::new(0..100, 10_000).run(|seed| {
         let sessions = (0..4).map(|_| Session::default()).collect();
         let mut model = Model { hub: Hub::new(0), log: Vec::new(), sessions, reads: Default::default() };
         let mut random = Random::new(seed);
@@ -170,5 +171,5 @@ fn every_session_gets_each_message_of_its_subscriptions_once_and_in_order() {
             );
         }
         assert!(model.hub.groups[0].behind.is_empty(), "seed {seed}: all have joined the live reader");
-    }
+    });
 }

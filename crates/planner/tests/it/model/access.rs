@@ -11,6 +11,7 @@ use planner::object::{Kind, ObjectRef};
 use planner::observed::{ObservedCertificate, ObservedSecret};
 use planner::step::Action;
 use serde_json::{Value, json};
+use testkit::campaign::Seeds;
 
 use crate::model::Random;
 use crate::model::kubernetes::World;
@@ -31,7 +32,7 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
     ];
     let edits = edits.map(|(mode, extra)| manifest(mode, extra));
     let first = running("Disabled", "");
-    for seed in 1..=std::env::var("MODEL_SEEDS").map_or(4, |seeds| 4 + seeds.parse::<u64>().unwrap() / 10) {
+    Seeds::new(1..5, 204).run(|seed| {
         let (mut world, mut random) = (first.clone(), Random::new(seed));
         let mut newest = Mounted { record: world.access().unwrap(), trusted: BTreeSet::new() };
         let mut pods: BTreeMap<String, Mounted> =
@@ -62,7 +63,7 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
             world.pods.values().all(|pod| first.pods[&pod.name].uid == pod.uid),
             "seed {seed}: a pod restarted"
         );
-    }
+    });
 }
 
 /// The revision of the Secret that a pod has mounted.

@@ -11,6 +11,7 @@ use planner::dry_run::{settled, simulate};
 use planner::labels::{PROMOTE, REJOIN};
 use planner::observed::{ArchiveReason, ObservedArchive, OperatorSettings};
 use serde_json::{Value, json};
+use testkit::campaign::Seeds;
 
 use super::kubernetes::World;
 use super::operator::{reconcile, settle};
@@ -133,7 +134,7 @@ fn standby_is_ready_and_serves_after_a_forced_promotion() {
 
 #[test]
 fn standby_is_edited_under_faults_without_becoming_a_primary() {
-    for seed in 1..=3 {
+    Seeds::new(1..4, 100).run(|seed| {
         let (mut random, mut spec) = (Random::new(seed), spec());
         let mut world = standby(&spec, 2);
         let owner = archive(&world).owner.clone();
@@ -159,7 +160,7 @@ fn standby_is_edited_under_faults_without_becoming_a_primary() {
         settle(&mut world);
         assert_eq!(world.check_converged(), Ok(()), "seed {seed}");
         assert_eq!(values(&world, "archiveOwner"), [owner], "seed {seed}");
-    }
+    });
 }
 
 #[test]
