@@ -146,7 +146,12 @@ impl Cluster {
 
     /// Returns the address of a member of a group; the master is 0.
     pub fn member_addr(&self, group: u32, ordinal: u32) -> String {
-        format!("127.0.0.1:{}", self.ports(&self.member(group, ordinal)).0)
+        self.addr(&self.member(group, ordinal))
+    }
+
+    /// Returns the address at which a member of any kind serves clients.
+    pub fn addr(&self, member: &str) -> String {
+        format!("127.0.0.1:{}", self.ports(member).0)
     }
 
     /// Returns the process of the member that the first name server has as a group's master now.

@@ -27,6 +27,11 @@ pub fn script(path: &str) -> Command {
     Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(path))
 }
 
+/// Returns the directory of a suite that `tests/compat/build` has built.
+pub fn built_suite(name: &str) -> String {
+    output(script("compat/build").args(["--path", name])).trim().to_owned()
+}
+
 /// Runs a command to its end and returns its standard output.
 ///
 /// # Panics

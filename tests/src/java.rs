@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::OnceLock;
 
-use crate::command::{output, script, spawn_with_log};
+use crate::command::{built_suite, spawn_with_log};
 
 /// Text that the broker prints once it is ready.
 pub const READY_MARKER: &str = "boot success";
@@ -56,5 +56,5 @@ pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
 /// Returns the directory with Apache's jars and our classes, which `tests/setup` builds.
 fn jars() -> &'static str {
     static JARS: OnceLock<String> = OnceLock::new();
-    JARS.get_or_init(|| output(script("compat/build").args(["--path", "reference"])).trim().to_owned())
+    JARS.get_or_init(|| built_suite("reference"))
 }

@@ -2,8 +2,8 @@
 //! malformed input. `docs/internals/testing.md` describes the test suites; helpers that need no server are in `testkit`.
 //!
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
-//! - Single processes: [`server`], [`lone_broker`], [`gateway`], [`java`]; [`command`] starts them and [`process`]
-//!   inspects them
+//! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
+//!   [`process`] inspects them
 //! - Replication: [`group`] connects a master and slaves through a [`relay`]; [`replica`] and [`logs`] compare commit
 //!   logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
@@ -31,6 +31,7 @@ pub mod mutate;
 pub mod options;
 pub mod pending_messages;
 pub mod process;
+pub mod proxy;
 pub mod reader;
 pub mod relay;
 pub mod replica;

@@ -1,6 +1,8 @@
 //! Inspects processes through `/proc` and sends signals. Linux only, like the test suites that use it.
 
 use std::fs;
+use std::ops::{Deref, DerefMut};
+use std::process::Child;
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 
@@ -109,6 +111,31 @@ impl Process {
         let text = fs::read_to_string(format!("/proc/{}/status", self.0)).unwrap_or_default();
         let line = text.lines().find(|line| line.starts_with(key));
         line.and_then(|line| line.split_whitespace().nth(1)?.parse().ok()).unwrap_or(0)
+    }
+}
+
+/// A child process that is killed when dropped, so that it also ends when a test panics.
+pub struct KillOnDrop(pub Child);
+
+impl Deref for KillOnDrop {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for KillOnDrop {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
+}
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 
