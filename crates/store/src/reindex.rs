@@ -145,8 +145,8 @@ impl Store {
         done.inspect_err(|e| self.fail(format!("index the log again: {e}")))?;
 
         self.truncations.fetch_add(1, Ordering::AcqRel);
+        self.apply_starts(&tail);
         drop((no_flush, spare, tail));
-        self.apply_starts();
         self.threads.request_seal();
         Ok(())
     }

@@ -12,6 +12,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
+use crate::log::tail::Tail;
 use crate::store::Store;
 
 /// The first offsets of queues that do not begin at 0.
@@ -47,17 +48,22 @@ impl Store {
             io::Result::Ok(true)
         })?;
         self.sync_dir(&self.config.dir)?;
-        self.apply_starts();
+        self.apply_starts(&self.tail.lock());
         Ok(())
     }
 
-    pub(crate) fn apply_starts(&self) {
+    /// Requires the tail lock, or an append could give offset 0 to a queue that is about to start later.
+    pub(crate) fn apply_starts(&self, _tail: &Tail) {
         let QueueStarts { physical, queues } = self.starts.current();
         if physical < self.begin() {
             return;
         }
 
         for (topic, id, first) in queues.iter().filter(|(topic, ..)| !self.is_dropped(topic, physical)) {
+            // No record can hold such an offset, and the offsets after it could overflow.
+            if i64::try_from(*first).is_err() {
+                continue;
+            }
             if let Some(queue) = self.queue_or_create(topic, *id).filter(|queue| queue.next() == 0) {
                 queue.begin_at(*first);
             }

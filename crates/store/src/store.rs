@@ -195,7 +195,7 @@ impl Store {
             LockedDirectory { log_dir, index_dir, lock, dropped, epochs, unclean_shutdown, persisted };
         let store = Store::from_recovered(config, disk, directory, found)?;
 
-        store.apply_starts();
+        store.apply_starts(&store.tail.lock());
         store.flush_now();
         progress();
         store.seal_pending();

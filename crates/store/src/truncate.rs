@@ -129,8 +129,8 @@ impl Store {
             is_less
         });
 
+        self.apply_starts(&tail);
         drop((no_flush, spare, tail));
-        self.apply_starts();
         self.notify_appended();
         self.threads.request_seal();
         self.refresh_usage();
