@@ -184,6 +184,9 @@ impl RoleState {
 
     /// Makes the broker idle, because the previous role has ended and the requested one could not be assumed yet.
     pub(super) fn pause(&self, requested: TargetRole) {
+        // A promotion can fail after its epoch has begun. That epoch must not confirm the log of the next role.
+        self.master.reset();
+
         let id = match requested {
             TargetRole::Slave { id } | TargetRole::Idle { id } => id,
             TargetRole::Master => self.id(),
@@ -219,5 +222,31 @@ impl RoleState {
         self.is_master
             .store(request.target_role == TargetRole::Master && !is_handing_over, Ordering::Relaxed);
         self.current.send_replace(request);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::role::slave::local_offsets::LocalOffsets;
+    use replication::MasterConfig;
+    use replication::sync_set::SyncSet;
+    use store::disk::real::RealDisk;
+    use store::{Epoch, Store, StoreConfig};
+
+    #[test]
+    fn failed_promotion_ends_its_epoch() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = StoreConfig { segment_bytes: 4096, ..StoreConfig::new(dir.path()) };
+        let store = Store::open(config, Arc::new(RealDisk)).unwrap();
+        let master = Master::new(store, MasterConfig { elected: true, ..MasterConfig::default() });
+        let link = SlaveLink::new(LocalOffsets::load(dir.path()).unwrap());
+        let role = RoleState::new(TargetRole::Idle { id: 1 }, master, link);
+        let confirmer = role.master().confirmer().unwrap();
+        confirmer.begin(SyncSet::new(0, Epoch { epoch: 1, begin: 0 }, std::time::Instant::now()), |_| ());
+
+        role.pause(TargetRole::Master);
+
+        assert_eq!(confirmer.with(|set, _| set.epoch()), None);
     }
 }
