@@ -4,8 +4,8 @@
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
 //!   [`process`] inspects them
-//! - Replication: [`group`] connects a master and slaves through a [`relay`]; [`replica`] and [`logs`] compare commit
-//!   logs
+//! - Replication: [`group`] connects brokers, with or without controllers, through a [`relay`]; [`replica`] and [`logs`]
+//!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
 //!   [`healthy`] generate traffic
 //! - Verification: [`ledger`] for ordinary messages, [`pending_messages`] for scheduled and half messages

@@ -5,7 +5,7 @@
 //! A busy machine may cause an election at any time, so a test relies on a particular master only if it has forced that
 //! choice.
 //!
-//! The harness: `group` and `quorum` run the processes, `traffic` runs their clients, `fault` and `damage` inject
+//! The harness: `tests::group` runs the processes, `traffic` runs their clients, `fault` and `damage` inject
 //! faults, and `run` combines them.
 
 mod acl;
@@ -14,11 +14,9 @@ mod controllers;
 pub mod damage;
 mod disks;
 pub mod fault;
-pub mod group;
 mod limits;
 mod masters;
 mod mix;
-mod quorum;
 mod replies;
 mod run;
 mod single_disk;

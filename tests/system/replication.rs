@@ -51,7 +51,7 @@ const SLAVE_IS_SILENT: &[&str] =
 /// Returns a load of eight senders that send 1,000-byte messages to the master, with no pause or limit.
 fn plan(group: &Group) -> Plan {
     Plan {
-        addr: group.master.addr(),
+        addr: group.master().addr(),
         topic: TOPIC,
         queues: QUEUES,
         senders: 8,

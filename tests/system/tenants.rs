@@ -10,9 +10,8 @@ use protocol::signature::Credentials;
 use serde_json::{Value, json};
 use testkit::wait::DEADLINE;
 use tests::connection::{Connection, Response};
+use tests::group::{Group, Setup};
 use tests::server::Server;
-
-use crate::failover::group::{Group, Setup};
 
 const OK: ResponseCode = ResponseCode::SUCCESS;
 const ACL: [(&str, &str); 3] = [
@@ -111,7 +110,7 @@ impl User {
 
     /// Returns whether the lock on the topic's first queue is granted.
     fn lock(&mut self, group: &str, topic: &str) -> bool {
-        let queue = json!({"brokerName": crate::failover::group::NAME, "topic": topic, "queueId": 0});
+        let queue = json!({"brokerName": tests::group::NAME, "topic": topic, "queueId": 0});
         let body = json!({"clientId": self.name, "consumerGroup": group, "mqSet": [queue]});
         String::from_utf8(self.call(Code::LOCK_BATCH_MQ, "", &body).body).unwrap().contains(topic)
     }

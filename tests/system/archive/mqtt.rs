@@ -14,7 +14,7 @@ use tests::cluster::Cluster;
 use tests::command::{gantry, output};
 use tests::connection::Connection;
 use tests::gateway::Gateway;
-use tests::group::{name_server, owned};
+use tests::group::{Setup, name_server, owned};
 use tests::ledger::{self, Ledger};
 use tests::options::Options;
 use tests::pending_messages::now_ms;
@@ -24,7 +24,6 @@ use tests::server::{Program, Server};
 use crate::archive::site::{SEGMENT_BYTES, Site};
 use crate::archive::storage::Storage;
 use crate::failover::fault::{replace_disk, switch_over};
-use crate::failover::group::Setup;
 use crate::mqtt::client::{Client, at_qos_2, changed, id_of, message, persistent, retained, will};
 use crate::mqtt::fixture::Fixture;
 

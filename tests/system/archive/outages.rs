@@ -8,6 +8,7 @@ use protocol::codes::ResponseCode;
 use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
+use tests::group::Setup;
 use tests::ledger::{self, Ledger};
 use tests::replica::bounds;
 use tests::server::Server;
@@ -15,7 +16,6 @@ use tests::server::Server;
 use crate::archive::site::{LARGE_BODY, SEGMENT_BYTES, Site};
 use crate::archive::storage::Storage;
 use crate::failover::TOPIC;
-use crate::failover::group::Setup;
 use crate::failover::traffic::Traffic;
 
 #[test]

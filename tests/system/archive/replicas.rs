@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use protocol::bodies::controller_status::ControllerCommand;
 use testkit::timed::is_timed;
 use testkit::wait::until;
+use tests::group::{NAME, Setup};
 use tests::ledger::Ledger;
 use tests::replica::assert_identical;
 use tests::server::Server;
@@ -13,7 +14,6 @@ use tests::server::Server;
 use crate::archive::site::{SEGMENT_BYTES, Site};
 use crate::archive::storage::Storage;
 use crate::failover::fault::{replace_disk, switch_over};
-use crate::failover::group::{NAME, Setup};
 use crate::failover::traffic::Traffic;
 
 #[test]

@@ -5,13 +5,13 @@ use protocol::bodies::archive::ArchiveReason;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use tests::connection::Connection;
+use tests::group::Setup;
 use tests::ledger;
 use tests::pending_messages::CONFIG;
 
 use crate::archive::history::History;
 use crate::archive::site::Site;
 use crate::archive::storage::Storage;
-use crate::failover::group::Setup;
 use crate::failover::state::succeed;
 
 #[test]

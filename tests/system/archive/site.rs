@@ -13,14 +13,13 @@ use tempfile::TempDir;
 use testkit::http;
 use testkit::wait::{DEADLINE, Outcome, poll, until};
 use tests::connection::Connection;
-use tests::group::owned;
+use tests::group::{Group, Setup, TOKEN, owned};
 use tests::ledger::Ledger;
 use tests::pending_messages::now_ms;
 use tests::relay::Relay;
 use tests::server::Server;
 
 use crate::archive::storage::Storage;
-use crate::failover::group::{Group, Setup, TOKEN};
 use crate::failover::{QUEUES, TOPIC};
 
 pub const INTERVAL: Duration = Duration::from_millis(100);

@@ -9,9 +9,8 @@ use archive::{Journal, Location, State};
 use tempfile::TempDir;
 use testkit::{ports, s3};
 use tests::command::{gantry, output};
+use tests::group::NAME;
 use tests::relay::Relay;
-
-use crate::failover::group::NAME;
 
 pub struct Storage {
     location: Location,

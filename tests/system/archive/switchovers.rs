@@ -11,13 +11,13 @@ use protocol::message::{Decoded, decode};
 use testkit::campaign::size;
 use testkit::timed::is_timed;
 use testkit::wait::until;
+use tests::group::{Setup, master_of};
 use tests::pending_messages::{CONFIG, PendingMessages, StopOnDrop, serve_transaction_checks};
 use tests::replica::assert_identical;
 use tests::server::Server;
 
 use crate::archive::site::{self, INTERVAL, SEGMENT_BYTES, Site};
 use crate::archive::storage::Storage;
-use crate::failover::group::{Setup, master_of};
 use crate::failover::traffic::Traffic;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

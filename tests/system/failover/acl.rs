@@ -17,10 +17,9 @@ use testkit::http;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
 use tests::connection::{Connection, Response, tester};
+use tests::group::{Group, Setup};
 use tests::server::Server;
 use tests::{ledger, pending_messages, replies, requests};
-
-use crate::failover::group::{Group, Setup};
 
 /// Part of every password, so that leaks can be found by searching.
 const PASSWORD_MARKER: &str = "s3cr3t";
@@ -471,8 +470,8 @@ fn enforce_mode_disconnects_unknown_replication_peers_but_not_members() {
         ("haSendHeartbeatInterval", "200"),
         ("haHousekeepingInterval", "3000"),
     ];
-    let group = tests::group::Group::without_slaves(&tests::group::Setup { config, ..Default::default() });
-    let master = &group.master;
+    let group = Group::without_slaves(&Setup { config, ..Setup::pair() });
+    let master = group.master();
     let set_mode = |mode: &str, number| {
         write(&acl, &format!("aclMode={mode}"));
         until(mode, || master.metric("gantry_acl_mode", "").filter(|now| *now == number));

@@ -6,12 +6,12 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use testkit::wait::until;
 use tests::connection::Connection;
+use tests::group::{Group, Setup};
 use tests::pending_messages;
 use tests::server::Server;
 
 use crate::failover::fault::Fault::*;
 use crate::failover::fault::switch_over;
-use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
 
 /// A jump of one day is shorter than the retention time, so it deletes no messages.

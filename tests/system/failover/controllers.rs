@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use testkit::campaign::size;
 use testkit::wait::until;
+use tests::group::Setup;
 use tests::relay::Relay;
 
 use crate::failover::fault::Fault::*;
-use crate::failover::group::Setup;
 use crate::failover::run::{Run, survives};
 
 #[test]

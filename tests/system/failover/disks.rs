@@ -6,12 +6,12 @@ use std::process::Command;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use testkit::wait::until;
 use tests::command::gantry;
+use tests::group::Setup;
 use tests::server::Server;
 
 use crate::failover::damage;
 use crate::failover::fault::Fault::*;
 use crate::failover::fault::{replace_disk, switch_over};
-use crate::failover::group::Setup;
 use crate::failover::run::{Run, survives};
 
 /// Room for all messages of a test in the first segment.
@@ -120,7 +120,7 @@ fn a_master_repairs_damage_in_the_middle_of_its_log_before_a_new_member_copies_i
 #[test]
 fn a_master_whose_disk_is_full_hands_over() {
     // With one segment, early cleaning finds nothing to delete.
-    let run = Run::start(&Setup { config: ONE_SEGMENT, small_disks: Some(192), ..Setup::default() });
+    let run = Run::start(&Setup { config: ONE_SEGMENT, ..Setup::with_small_disks(192) });
     let master = run.settle();
     let filler = run.group.broker(master).store().join("filler");
     let file = File::create(&filler).expect("a file on the small disk");

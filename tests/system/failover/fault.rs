@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use protocol::bodies::controller_status::ControllerCommand;
 use testkit::wait::until;
+use tests::group::{Group, NAME, master_of};
 use tests::relay::Relay;
 use tests::server::Server;
 
 use crate::failover::damage;
-use crate::failover::group::{Group, NAME, master_of};
 use crate::failover::traffic::Traffic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::connection::{Connection, Response};
+use tests::group::{Group, Setup};
 use tests::ledger;
 use tests::replica::runtime_info;
 use tests::server::Server;
 
 use crate::failover::TOPIC;
-use crate::failover::group::{Group, Setup};
 use crate::failover::traffic::{Load, Traffic};
 
 /// Entries in one request.

@@ -11,11 +11,11 @@ use protocol::requests::{Fields, NoFields};
 use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
+use tests::group::{Group, Setup};
 use tests::relay::Relay;
 
 use crate::failover::TOPIC;
 use crate::failover::fault::Fault::*;
-use crate::failover::group::{Group, Setup};
 use crate::failover::run::{Run, survives};
 use crate::failover::traffic::Load;
 

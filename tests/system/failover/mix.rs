@@ -2,9 +2,9 @@
 
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
+use tests::group::Setup;
 
 use crate::failover::fault::Fault;
-use crate::failover::group::Setup;
 use crate::failover::run::Run;
 
 #[test]

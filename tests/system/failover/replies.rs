@@ -6,11 +6,11 @@ use std::io::Result;
 use protocol::codes::ResponseCode;
 use testkit::wait::until;
 use tests::connection::Connection;
+use tests::group::{Group, Setup};
 use tests::replies::{expect, reply, request, take};
 
 use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;
-use crate::failover::group::{Group, Setup};
 
 #[test]
 fn a_reply_finds_its_requester_through_members_that_forward() {

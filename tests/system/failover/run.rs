@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use testkit::campaign::size;
 use testkit::timed::is_timed;
 use testkit::wait::until;
+use tests::group::{Group, Setup};
 use tests::replica::assert_identical;
 use tests::server::Server;
 
 use crate::failover::fault::Fault;
-use crate::failover::group::{Group, Setup};
 use crate::failover::traffic::{Load, SendStats, Traffic};
 use crate::failover::{QUEUES, TOPIC};
 

@@ -12,6 +12,7 @@ use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::connection::Connection;
+use tests::group::{Group, NAME, Setup};
 use tests::ledger::{Ledger, pull};
 use tests::pending_messages;
 use tests::replica::{assert_identical, runtime_info};
@@ -19,7 +20,6 @@ use tests::server::Server;
 
 use crate::failover::damage;
 use crate::failover::fault::switch_over;
-use crate::failover::group::{Group, NAME, Setup};
 use crate::failover::run::Run;
 use crate::failover::state::succeed;
 
@@ -46,7 +46,7 @@ impl IdleGroup {
     }
 
     fn master(&self) -> &Server {
-        self.group.broker(super::group::master_of(&self.group.wait_for("a master", |status| status.writable)))
+        self.group.broker(tests::group::master_of(&self.group.wait_for("a master", |status| status.writable)))
     }
 
     fn send(&self, messages: usize) {
@@ -260,7 +260,7 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
     ];
     // On a busy machine, a failover before the disk is full could elect the slave under test.
     let controller_config = &[("electionTimeoutMillis", "300000")];
-    let setup = Setup { config, controller_config, small_disks: Some(16), ..Setup::default() };
+    let setup = Setup { config, controller_config, ..Setup::with_small_disks(16) };
     let idle = IdleGroup::start(&setup, 300);
     let (group, master) = (&idle.group, idle.group.wait_healthy());
     // Of two equal logs the lower number would win.

@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use protocol::bodies::controller_status::ControllerCommand;
+use tests::group::{NAME, Setup, master_of};
 
 use crate::failover::fault::Fault::*;
-use crate::failover::group::{NAME, Setup, master_of};
 use crate::failover::run::{Run, survives};
 
 #[test]

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::{Connection, Response};
+use tests::group::{Group, NAME, Setup};
 use tests::ledger::{self, Ledger};
 use tests::pending_messages::{self, PendingMessages};
 use tests::relay::Relay;
@@ -18,7 +19,6 @@ use tests::replica::assert_identical;
 
 use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;
-use crate::failover::group::{Group, NAME, Setup};
 
 #[test]
 fn acknowledged_topic_group_and_offset_changes_survive_failover() {

@@ -9,10 +9,10 @@ use std::process::Command;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use testkit::wait::until;
+use tests::group::{Group, Setup};
 use tests::logs::{Log, compare};
 use tests::server::Server;
 
-use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
 use crate::failover::traffic::Load;
 

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use testkit::wait::until;
+use tests::group::Setup;
 use tests::server::Server;
 
 use crate::failover::fault::switch_over;
-use crate::failover::group::Setup;
 use crate::failover::run::Run;
 use crate::failover::traffic::Load;
 

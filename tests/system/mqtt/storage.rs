@@ -7,13 +7,13 @@ use mqtt_proto::v5::Packet;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::gateway::Gateway;
+use tests::group::{Group, Setup};
 use tests::ledger;
 use tests::options::Options;
 use tests::replica::bounds;
 use tests::server::Server;
 
 use crate::failover::fault::{replace_disk, switch_over};
-use crate::failover::group::{Group, Setup};
 use crate::failover::state::succeed;
 use crate::mqtt::client::{Client, changed, message, numbered, persistent, retained};
 use crate::mqtt::fixture::Fixture;

@@ -33,10 +33,12 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
         ("tailCacheBytes", "4194304"),
         ("haCatchUpBytesPerSecond", &throttle_text),
     ];
-    let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
+    let group = Group::without_slaves(&Setup { config: &config, ..Setup::pair() });
     let fill = Arc::new(Ledger::default());
     let load = Load::start(&fill, &Plan { sizes: Sizes::Each(60_000), ..plan(&group) });
-    until_within("the master to have a log", CATCH_UP_TIMEOUT, || (group.master.end() >= size).then_some(()));
+    until_within("the master to have a log", CATCH_UP_TIMEOUT, || {
+        (group.master().end() >= size).then_some(())
+    });
     load.stop();
 
     // The measured load pauses between sends, for a rate that the machine can sustain.
@@ -45,8 +47,8 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     until("sends without a slave", || (alone.elapsed() > Duration::from_secs(2)).then_some(()));
     let alone = alone.finish(&fill);
 
-    let (start, begin) = (Instant::now(), group.master.end());
-    let (beside, memory) = (Rate::start(&fill), group.master.process().expect("a master that runs"));
+    let (start, begin) = (Instant::now(), group.master().end());
+    let (beside, memory) = (Rate::start(&fill), group.master().process().expect("a master that runs"));
     let resident = memory.resident();
     group.slave().start();
     until_within("the slave to have what there was", CATCH_UP_TIMEOUT, || {

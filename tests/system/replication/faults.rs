@@ -118,7 +118,7 @@ fn a_slave_with_a_full_disk_catches_up_when_there_is_space_again() {
 
 #[test]
 fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
-    let group = Group::start(&Setup { slaves: 2, sync: true, config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { members: 3, sync: true, config: CONFIG, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
     for way in [Direction::ToServer, Direction::ToClient] {
@@ -133,8 +133,8 @@ fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
     load.stop();
     assert_eq!(ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 0);
     group.assert_logs_identical();
-    for slave in &group.slaves {
-        assert_has_everything(&ledger, &slave.server.addr());
+    for slave in group.slaves() {
+        assert_has_everything(&ledger, &slave.addr());
     }
     assert_eq!(group.logged_warnings(SLAVE_IS_SILENT), Vec::<String>::new());
 }
@@ -143,15 +143,15 @@ fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
 fn master_buffers_nothing_for_a_stalled_slave() {
     // Long enough that the connection stays open all the time.
     let config = [CONFIG, &[("haHousekeepingInterval", "60000")]].concat();
-    let group = Group::start(&Setup { config: &config, ..Setup::default() });
+    let group = Group::start(&Setup { config: &config, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: 60_000.into(), ..plan(&group) });
     until_acknowledged(&ledger, 500);
-    let memory = group.master.process().expect("a master that runs");
+    let memory = group.master().process().expect("a master that runs");
     let (before, taken) = (memory.peak(), group.link().forwarded(Direction::ToClient));
     group.stall(Direction::ToClient);
-    let target = group.master.end() + 8 * MAX_MEMORY_GROWTH;
-    until("a backlog", || (group.master.end() > target).then_some(()));
+    let target = group.master().end() + 8 * MAX_MEMORY_GROWTH;
+    until("a backlog", || (group.master().end() > target).then_some(()));
     load.stop();
     let passed = group.link().forwarded(Direction::ToClient) - taken;
     assert!(passed < MAX_MEMORY_GROWTH, "{passed} bytes went through a stalled link");
@@ -208,12 +208,12 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
         config: &config,
         slave_config: fault.slave_config,
         slave_disk: fault.slave_disk,
-        ..Setup::default()
+        ..Setup::pair()
     });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { pause: Duration::from_millis(2), ..plan(&group) });
     until_acknowledged(&ledger, 1_000);
-    let memory = group.master.process().expect("a master that runs");
+    let memory = group.master().process().expect("a master that runs");
     let before = memory.peak();
     let mut round = 0;
     for mut random in rounds {
@@ -227,7 +227,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
         sleep_randomly(&mut random);
         drop(filler);
         (fault.repair)(&group);
-        let target = group.master.end();
+        let target = group.master().end();
         until("the slave to catch up", || {
             let end = group.slave().replica().log().map_err(|e| e.to_string())?.end;
             if end >= target { Ok(()) } else { Err(format!("it ends at {end} of {target}")) }
@@ -239,7 +239,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
     load.stop();
     let compared = group.assert_logs_identical();
     let grown = memory.peak().saturating_sub(before);
-    for member in [&group.master, group.slave()] {
+    for member in [group.master(), group.slave()] {
         assert_has_everything(&ledger, &member.addr());
     }
     println!(
@@ -260,7 +260,7 @@ fn assert_sends_continue(group: &Group, ledger: &Ledger, slowly: bool) {
     let behind = if slowly { 64 << 10 } else { 0 };
     let (start, slave) = (Instant::now(), || group.slave().replica().log().map(|log| log.end).ok());
     until("the master to get ahead of the slave", || {
-        let is_behind = behind == 0 || slave().is_some_and(|end| group.master.end() > end + behind);
+        let is_behind = behind == 0 || slave().is_some_and(|end| group.master().end() > end + behind);
         is_behind.then_some(())
     });
     until_acknowledged(ledger, 500);

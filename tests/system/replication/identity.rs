@@ -14,8 +14,8 @@ use crate::replication::{CONFIG, plan};
 #[test]
 fn a_slave_with_another_clusters_data_does_not_start_and_names_both() {
     let config = [CONFIG, &[("brokerClusterName", "Other")]].concat();
-    let other = Group::start(&Setup { config: &config, ..Setup::default() });
-    let ours = Group::without_slaves(&Setup { config: CONFIG, ..Setup::default() });
+    let other = Group::start(&Setup { config: &config, ..Setup::pair() });
+    let ours = Group::without_slaves(&Setup { config: CONFIG, ..Setup::pair() });
     assert!(other.slave().stop());
     copy(&other.slave().store(), &ours.slave().store());
     ours.slave().start();
@@ -30,7 +30,7 @@ fn a_slave_with_another_clusters_data_does_not_start_and_names_both() {
 #[test]
 fn slave_with_a_diverged_log_does_not_replicate_and_reports_it() {
     let groups = [0, 1].map(|_| {
-        let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
+        let group = Group::start(&Setup { config: CONFIG, ..Setup::pair() });
         let ledger = Arc::new(Ledger::default());
         let load = Load::start(&ledger, &Plan { count: Some(500), ..plan(&group) });
         until("messages", || if load.is_finished() { Ok(()) } else { Err(String::new()) });

@@ -9,10 +9,10 @@ use protocol::codes::{RequestCode, ResponseCode};
 use testkit::campaign::size;
 use testkit::wait::{until, until_within};
 use tests::connection::Connection;
-use tests::group::{Group, Implementation, Setup};
+use tests::group::{Group, Setup};
 use tests::ledger::{Ledger, Report, bound, pull};
 use tests::load::{Load, Plan};
-use tests::server::Server;
+use tests::server::{Program, Server};
 use tests::sizes::Sizes;
 
 use crate::replication::{QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
@@ -29,31 +29,31 @@ const LONG_MESSAGES: u64 = if cfg!(debug_assertions) { 200_000 } else { 1_000_00
 
 #[test]
 fn a_java_slave_follows_our_master_asynchronously() {
-    follow_through_cuts(Implementation::Gantry, Implementation::Java, false);
+    follow_through_cuts(Program::Broker, Program::JavaBroker, false);
 }
 
 #[test]
 fn a_java_slave_follows_our_master_with_sync_double_write() {
-    follow_through_cuts(Implementation::Gantry, Implementation::Java, true);
+    follow_through_cuts(Program::Broker, Program::JavaBroker, true);
 }
 
 #[test]
 fn our_slave_follows_a_java_master_asynchronously() {
-    follow_through_cuts(Implementation::Java, Implementation::Gantry, false);
+    follow_through_cuts(Program::JavaBroker, Program::Broker, false);
 }
 
 #[test]
 fn our_slave_follows_a_java_master_with_sync_double_write() {
-    follow_through_cuts(Implementation::Java, Implementation::Gantry, true);
+    follow_through_cuts(Program::JavaBroker, Program::Broker, true);
 }
 
-fn follow_through_cuts(master: Implementation, slave: Implementation, sync: bool) {
+fn follow_through_cuts(master: Program, slave: Program, sync: bool) {
     let messages = size(20_000, LONG_MESSAGES);
     let cuts = size(2, 10);
     // Uses the production segment size if there is enough data to fill several, and small segments otherwise.
     let segment = if messages >= 1_000_000 { "1073741824" } else { "16777216" };
     let config = [("mappedFileSizeCommitLog", segment), ("slaveTimeout", "1000")];
-    let group = Group::start(&Setup { master, slave, sync, config: &config, ..Setup::default() });
+    let group = Group::start(&Setup { master, slave, sync, config: &config, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { senders: 16, sizes: Sizes::Mixed, ..plan(&group) });
     for cut in 1..=cuts {
@@ -66,12 +66,12 @@ fn follow_through_cuts(master: Implementation, slave: Implementation, sync: bool
     load.stop();
 
     let compared = group.assert_logs_identical();
-    wait_until_readable(&group.master, &group.master);
-    assert_has_everything(&ledger, &group.master.addr());
-    wait_until_readable(group.slave(), &group.master);
+    wait_until_readable(group.master(), group.master());
+    assert_has_everything(&ledger, &group.master().addr());
+    wait_until_readable(group.slave(), group.master());
     // Each time a Java slave copies its master's topics, it deletes its own for a moment.
     let missed_its_topic = |report: &Report| {
-        slave == Implementation::Java
+        slave == Program::JavaBroker
             && report.violations.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
     };
     let addr = group.slave().addr();

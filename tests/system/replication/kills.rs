@@ -19,26 +19,26 @@ const LAG: &str = "gantry_broker_follower_lag_bytes";
 
 #[test]
 fn sync_double_write_keeps_acknowledged_messages_on_the_slave_after_a_master_kill() {
-    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::pair() });
     let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
     for kill in 0..kills {
         load_for_a_while(&ledger, &mut Random::nth(seed, kill));
-        group.master.kill();
+        group.master().kill();
         let report = ledger.judge(&group.slave().addr(), TOPIC, QUEUES as i32);
         assert!(report.violations.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
         println!("kill {kill}: {} acknowledged, {} on the slave", report.acknowledged, report.stored);
         // The next acknowledgement shows that the slave has reconnected.
-        group.master.start_and_wait();
+        group.master().start_and_wait();
     }
     finish(&group, &ledger, load);
 }
 
 #[test]
 fn async_replication_loses_at_most_the_reported_lag() {
-    let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { config: CONFIG, ..Setup::pair() });
     let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
@@ -52,9 +52,9 @@ fn async_replication_loses_at_most_the_reported_lag() {
             load_for_a_while(&ledger, &mut Random::nth(seed, kill));
         }
         // The order matters: the lag must be read after the log end, so that it covers everything up to that end.
-        let written = group.master.end();
-        let lag = group.master.metric(LAG, "").expect("a master that knows its slave") as u64;
-        group.master.kill();
+        let written = group.master().end();
+        let lag = group.master().metric(LAG, "").expect("a master that knows its slave") as u64;
+        group.master().kill();
         load.stop();
         group.heal();
         until(
@@ -66,7 +66,7 @@ fn async_replication_loses_at_most_the_reported_lag() {
         assert!(!behind || lag > 0, "seed {seed}, kill {kill}: a slave that gets nothing has no lag");
         let report = ledger.verify_before(&group.slave().addr(), TOPIC, QUEUES as i32, end);
         assert!(report.violations.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
-        group.master.start_and_wait();
+        group.master().start_and_wait();
         group.wait_until_linked();
         load = Load::start(&ledger, &plan(&group));
     }
@@ -77,12 +77,12 @@ fn async_replication_loses_at_most_the_reported_lag() {
 fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes() {
     // So slow that it is never done between two kills.
     let config = [CONFIG, &[("haCatchUpBytesPerSecond", "2097152")]].concat();
-    let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
+    let group = Group::without_slaves(&Setup { config: &config, ..Setup::pair() });
     let kills = size(2, 30);
     let seed = seed();
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: Sizes::Mixed, ..plan(&group) });
-    until("the master to have a log", || (group.master.end() > (8 + 4 * kills) << 20).then_some(()));
+    until("the master to have a log", || (group.master().end() > (8 + 4 * kills) << 20).then_some(()));
     load.stop();
     let mut reached = Vec::new();
     for kill in 0..kills {
@@ -96,7 +96,7 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
         });
         group.slave().kill();
     }
-    assert!(reached.last() < Some(&group.master.end()), "it was done before the last kill: {reached:?}");
+    assert!(reached.last() < Some(&group.master().end()), "it was done before the last kill: {reached:?}");
     group.slave().start_and_wait();
     let compared = group.assert_logs_identical();
     println!("killed at {reached:?}, {compared} bytes identical");
@@ -128,7 +128,7 @@ fn finish(group: &Group, ledger: &Arc<Ledger>, load: Load) {
     load_for_a_while(ledger, &mut Random::new(seed()));
     load.stop();
     let compared = group.assert_logs_identical();
-    for member in [&group.master, group.slave()] {
+    for member in [group.master(), group.slave()] {
         assert_has_everything(ledger, &member.addr());
     }
     println!("{} acknowledged, {compared} bytes identical", ledger.acknowledged());

@@ -12,9 +12,9 @@ use crate::replication::{CONFIG, TOPIC, assert_has_everything};
 
 #[test]
 fn mode_change_at_runtime_applies_from_the_next_send() {
-    let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { config: CONFIG, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
-    let mut talk = Connection::connect(&group.master.addr()).expect("the master serves");
+    let mut talk = Connection::connect(&group.master().addr()).expect("the master serves");
     let mut send = || ledger.send(&mut talk, TOPIC, 0, 100).expect("the master answers");
     group.cut();
     assert!(send(), "asynchronous: nobody waits for a slave");
@@ -33,7 +33,7 @@ fn mode_change_at_runtime_applies_from_the_next_send() {
 
 #[test]
 fn slave_rejects_sends_and_changes_with_java_remarks() {
-    let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { config: CONFIG, ..Setup::pair() });
     let mut talk = Connection::connect(&group.slave().addr()).expect("the slave serves");
     let response = send(&mut talk, TOPIC, 0, 1, 100).expect("the slave answers");
     assert_eq!(response.code, ResponseCode::SYSTEM_BUSY);
@@ -57,7 +57,7 @@ fn slave_rejects_sends_and_changes_with_java_remarks() {
 }
 
 fn set(group: &Group, properties: &str) {
-    let mut talk = Connection::connect(&group.master.addr()).expect("the master serves");
+    let mut talk = Connection::connect(&group.master().addr()).expect("the master serves");
     let response = talk
         .call(RequestCode::UPDATE_BROKER_CONFIG, &Fields(&[]), properties.as_bytes())
         .expect("the master answers");

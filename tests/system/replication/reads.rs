@@ -21,25 +21,25 @@ const SLAVE: i64 = 1;
 
 #[test]
 fn restarted_consumer_resumes_at_committed_offsets_on_slave_and_master() {
-    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     send(&group, &ledger, 2_000);
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
     read(&reader, 1_000);
     reader.commit().expect("the master takes offsets");
     assert_eq!(reader.from_broker(SLAVE), 0, "read from the slave beside an idle master");
-    wait_for_offsets(&group.master.addr(), &group.slave().addr());
+    wait_for_offsets(&group.master().addr(), &group.slave().addr());
 
-    group.master.kill();
+    group.master().kill();
     reader.restart();
     read(&reader, ledger.acknowledged());
     reader.commit().expect("the slave takes offsets");
     assert!(reader.from_broker(SLAVE) > 0);
     assert_eq!(reader.repeated(), 0, "read twice from the slave");
 
-    group.master.start_and_wait();
+    group.master().start_and_wait();
     group.wait_until_linked();
-    wait_for_offsets(&group.slave().addr(), &group.master.addr());
+    wait_for_offsets(&group.slave().addr(), &group.master().addr());
     let before = reader.from_broker(SLAVE);
     reader.restart();
     send(&group, &ledger, 1_000);
@@ -51,10 +51,10 @@ fn restarted_consumer_resumes_at_committed_offsets_on_slave_and_master() {
 
 #[test]
 fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_repeating_anything() {
-    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
     until("messages to read", || (ledger.acknowledged() > 200).then_some(()));
     read(&reader, 200);
     // Enough that the consumer is still reading at the kill.
@@ -66,12 +66,12 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
         // Stops the reader even if this thread panics.
         let _stop = StopAtEnd(&stop);
         until("messages to be read", || (reader.seen() >= 300).then_some(()));
-        group.master.kill();
+        group.master().kill();
         let acknowledged = ledger.acknowledged();
         until("everything acknowledged to be read from the slave", || {
             (reader.seen() >= acknowledged).then_some(())
         });
-        group.master.start_and_wait();
+        group.master().start_and_wait();
         until("new messages", || (ledger.acknowledged() > acknowledged + 500).then_some(()));
     });
     load.stop();
@@ -83,15 +83,15 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
 
 #[test]
 fn slave_restarted_without_its_master_serves_reads_and_resumes_replication() {
-    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::pair() });
     let ledger = Arc::new(Ledger::default());
     send(&group, &ledger, 1_000);
-    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.name_server.addr());
+    let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
     read(&reader, 500);
     reader.commit().expect("the master takes offsets");
-    wait_for_offsets(&group.master.addr(), &group.slave().addr());
-    let offsets = offsets(&group.master.addr()).expect("the master serves");
-    group.master.kill();
+    wait_for_offsets(&group.master().addr(), &group.slave().addr());
+    let offsets = offsets(&group.master().addr()).expect("the master serves");
+    group.master().kill();
     group.slave().kill();
     group.slave().start();
     // Connects directly: after both were down, no name server knows the topic until the master is back, as in Java
@@ -99,7 +99,7 @@ fn slave_restarted_without_its_master_serves_reads_and_resumes_replication() {
     until("the slave to serve", || Connection::connect(&group.slave().addr()).ok());
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(self::offsets(&group.slave().addr()).expect("the slave serves"), offsets);
-    group.master.start_and_wait();
+    group.master().start_and_wait();
     group.wait_until_linked();
     send(&group, &ledger, 1_000);
     group.assert_logs_identical();
@@ -109,8 +109,8 @@ fn slave_restarted_without_its_master_serves_reads_and_resumes_replication() {
 
 #[test]
 fn slave_moves_a_consumer_only_past_messages_that_its_master_has_deleted_too() {
-    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::default() });
-    let (master, slave) = (&group.master, group.slave());
+    let group = Group::start(&Setup { sync: true, config: CONFIG, ..Setup::pair() });
+    let (master, slave) = (group.master(), group.slave());
     send(&group, &Arc::new(Ledger::default()), 5_000);
     let delete_first_segment = |broker: &Server| {
         broker.kill();

@@ -21,7 +21,7 @@ fn slave_behind_the_masters_retention_resets_its_log_and_warns() {
             ("diskSpaceCleanForciblyRatio", "50"),
             ("diskSpaceWarningLevelRatio", "90"),
         ],
-        ..Setup::default()
+        ..Setup::pair()
     });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: 10_000.into(), ..plan(&group) });
@@ -31,9 +31,9 @@ fn slave_behind_the_masters_retention_resets_its_log_and_warns() {
         (ledger.acknowledged() > 100 && on_the_slave).then_some(())
     });
     group.slave().kill();
-    let end = group.master.end();
+    let end = group.master().end();
     until("the master to drop what the slave needs next", || {
-        bounds(&group.master.addr()).is_ok_and(|(begin, _)| begin > end).then_some(())
+        bounds(&group.master().addr()).is_ok_and(|(begin, _)| begin > end).then_some(())
     });
     load.stop();
     group.slave().start_and_wait();
@@ -43,5 +43,5 @@ fn slave_behind_the_masters_retention_resets_its_log_and_warns() {
     assert!(compared > 0 && begin > end, "the slave begins at {begin}, and had had the log up to {end}");
     let warnings = group.logged_warnings(&[]);
     println!("{}", warnings.join("\n"));
-    assert!(warnings.iter().any(|line| line.contains("WARN") && line.starts_with("pair-1")), "{warnings:?}");
+    assert!(warnings.iter().any(|line| line.contains("WARN") && line.starts_with("group-1")), "{warnings:?}");
 }

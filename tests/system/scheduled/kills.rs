@@ -11,21 +11,21 @@ use tests::pending_messages::{self, PendingMessages, StopOnDrop};
 
 #[test]
 fn pending_messages_are_delivered_once_across_broker_kills() {
-    kill_with_pending_messages(&Setup { slaves: 0, ..Setup::default() });
+    kill_with_pending_messages(&Setup::single());
 }
 
 #[test]
 fn pending_messages_are_delivered_once_on_master_and_slave() {
-    kill_with_pending_messages(&Setup { sync: true, ..Setup::default() });
+    kill_with_pending_messages(&Setup { sync: true, ..Setup::pair() });
 }
 
 fn kill_with_pending_messages(setup: &Setup<'_>) {
     let small = [("mappedFileSizeCommitLog", "4194304"), ("maxMessageSize", "1048576")];
     let config = [pending_messages::CONFIG, &small].concat();
-    let group = Group::start(&Setup { config: &config, ..setup.clone() });
+    let group = Group::start(&Setup { config: &config, ..*setup });
     let kills = size(2, 20);
     let seed = seed();
-    let (waiting, addr) = (PendingMessages::default(), group.master.addr());
+    let (waiting, addr) = (PendingMessages::default(), group.master().addr());
     let (stop_sending, stop_answering) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
         let sending = scope.spawn(|| waiting.keep_sending(&addr, &stop_sending));
@@ -39,13 +39,12 @@ fn kill_with_pending_messages(setup: &Setup<'_>) {
             until("messages between two kills", || {
                 (waiting.acknowledged() >= before + 50 && ready.elapsed() >= moment).then_some(())
             });
-            group.master.kill();
-            group.master.start_and_wait();
+            group.master().kill();
+            group.master().start_and_wait();
         }
         stop_sending.store(true, Ordering::Relaxed);
         sending.join().expect("senders live through crashes");
-        let slaves = group.slaves.iter().map(|slave| &slave.server);
-        for member in std::iter::once(&group.master).chain(slaves) {
+        for member in group.brokers() {
             let broken = until("all scheduled messages to be delivered", || {
                 waiting.verify(&member.addr()).map_err(|e| e.to_string())
             });

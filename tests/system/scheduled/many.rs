@@ -24,7 +24,7 @@ const WINDOW: u64 = 256;
 pub const BULK_TIMEOUT: Duration = Duration::from_secs(600);
 
 fn start(config: &[(&str, &str)]) -> Group {
-    Group::start(&Setup { slaves: 0, config, ..Setup::default() })
+    Group::start(&Setup { config, ..Setup::single() })
 }
 
 /// Sends pipelined messages to queue 0 and asserts that all succeed. Returns the physical offset of the last one.
@@ -54,7 +54,7 @@ fn plain_sends_continue_while_all_consumer_groups_fail_and_get_retries() {
     let groups = size(50, 1_000);
     let time = Duration::from_secs(size(2, 10));
     let group = start(&[("messageDelayLevel", "1s 1s 1s 1s")]);
-    let addr = group.master.addr();
+    let addr = group.master().addr();
     let offset = send_pipelined(&addr, "Hard", 1, |_| String::new()).to_string();
     let fail = |talk: &mut Connection, number: u64| {
         let group = format!("Failing{number}");
@@ -157,12 +157,12 @@ fn after_a_restart_every_open_transaction_is_checked_once_per_round() {
         ("transactionCheckInterval", "3000"),
         ("transactionCheckRate", "100000"),
     ]);
-    let addr = group.master.addr();
+    let addr = group.master().addr();
     let half = |id| format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id:032X}\u{2}");
     send_pipelined(&addr, "Transactions", count, half);
-    let before = group.master.process().expect("it runs").anonymous();
-    group.master.kill();
-    group.master.start_and_wait();
+    let before = group.master().process().expect("it runs").anonymous();
+    group.master().kill();
+    group.master().start_and_wait();
     let (begun, checked) = (Instant::now(), Mutex::new(BTreeSet::new()));
     let checked_ids = || checked.lock().unwrap_or_else(|e| e.into_inner());
     let run_producer = |number: u32| -> Result<()> {
@@ -213,7 +213,7 @@ fn after_a_restart_every_open_transaction_is_checked_once_per_round() {
             producer.join().expect("no question comes twice").expect("the broker serves");
         }
     });
-    let after = group.master.process().expect("it runs").anonymous();
+    let after = group.master().process().expect("it runs").anonymous();
     println!("memory {} MiB before the restart, {} MiB with all of them asked", before >> 20, after >> 20);
     let committed = (0..count).filter(|id| is_committed(*id)).count() as i64;
     let mut talk = Connection::connect(&addr).expect("the broker serves");
@@ -232,7 +232,7 @@ fn many_delayed_messages_are_all_delivered_and_none_early() {
     let delay = Duration::from_secs(2 + count / 20_000);
     let level = format!("{}s", delay.as_secs());
     let group = start(&[("messageDelayLevel", &level)]);
-    let (addr, process) = (group.master.addr(), group.master.process().expect("it runs"));
+    let (addr, process) = (group.master().addr(), group.master().process().expect("it runs"));
     let begun = Instant::now();
     send_pipelined(&addr, "Plain", count, |_| String::new());
     let (plain, plain_memory) = (begun.elapsed(), process.anonymous());

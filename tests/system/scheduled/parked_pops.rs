@@ -17,8 +17,8 @@ const GROUPS: u64 = 10;
 fn suspended_pops_are_not_woken_by_unrelated_sends() {
     let pops = size(200, 10_000);
     let sends = size(1_000, 50_000);
-    let group = Group::start(&Setup { slaves: 0, ..Setup::default() });
-    let (broker, addr) = (&group.master, group.master.addr());
+    let group = Group::start(&Setup::single());
+    let (broker, addr) = (group.master(), group.master().addr());
     let parked = |count: u64| {
         let is_so =
             || broker.metric("gantry_broker_parked_pops", "").filter(|parked| *parked == count as f64);

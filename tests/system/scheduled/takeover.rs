@@ -12,9 +12,9 @@ use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::{Environment, member};
 use tests::connection::Connection;
-use tests::group::{Group, Implementation, Setup};
+use tests::group::{Group, Setup};
 use tests::options::Options;
-use tests::server::Server;
+use tests::server::{Program, Server};
 use tests::takeover::{CONFIG, JAVA_CONFIG, Pending, pop_once, send};
 
 const POSITION: &str = "config/takeover.json";
@@ -23,20 +23,16 @@ const NAMES: &[(&str, &str)] = &[("brokerName", "broker-a"), ("brokerClusterName
 #[test]
 fn pending_messages_of_a_java_master_are_delivered_once_after_a_takeover() {
     let config = [CONFIG, NAMES].concat();
-    let setup = Setup {
-        master: Implementation::Java,
-        config: &config,
-        master_config: JAVA_CONFIG,
-        ..Setup::default()
-    };
+    let setup =
+        Setup { master: Program::JavaBroker, config: &config, master_config: JAVA_CONFIG, ..Setup::pair() };
     let group = Group::without_slaves(&setup);
-    let pending = Pending::create_on(&group.master.addr(), || group.slave().start_and_wait());
+    let pending = Pending::create_on(&group.master().addr(), || group.slave().start_and_wait());
     let store = group.slave().store();
     let position = position_with(group.slave(), "Work@G");
     // Java writes every second, so on a busy machine the two ends are never found equal.
-    let (_, sent) = until("the master's end", || tests::replica::bounds(&group.master.addr()).ok());
+    let (_, sent) = until("the master's end", || tests::replica::bounds(&group.master().addr()).ok());
     until("the slave to have all that was sent", || (group.slave().end() >= sent).then_some(()));
-    group.master.kill();
+    group.master().kill();
     let end = group.slave().end();
     assert!(group.slave().stop());
 
@@ -65,13 +61,13 @@ fn takeover_is_rejected_until_pops_have_moved_from_rocksdb_to_the_log() {
     let config = [CONFIG, NAMES].concat();
     let master_config = &[("popConsumerKVServiceInit", "true"), ("popConsumerKVServiceEnable", "true")];
     let group = Group::without_slaves(&Setup {
-        master: Implementation::Java,
+        master: Program::JavaBroker,
         config: &config,
         master_config,
-        ..Setup::default()
+        ..Setup::pair()
     });
     let (slave, mut java) =
-        (group.slave(), Connection::connect(&group.master.addr()).expect("the master listens"));
+        (group.slave(), Connection::connect(&group.master().addr()).expect("the master listens"));
     send(&mut java, "Work", 7, "");
     until("a message to pop", || pop_once(&mut java, 3_600_000).1.pop());
     // With pops in RocksDB, Java commits the consumer offset past a batch only at the next pop.
@@ -97,7 +93,7 @@ fn takeover_is_rejected_until_pops_have_moved_from_rocksdb_to_the_log() {
     slave.start();
     until("a newer position", || (position_with(slave, "settings") != first).then_some(()));
     assert!(slave.stop());
-    group.master.kill();
+    group.master().kill();
 
     let cluster = promote(&group);
     let port = cluster.health_port(&cluster.broker_member(0));

@@ -32,22 +32,17 @@ const LONG_TIMERS: u64 = if cfg!(debug_assertions) { 100_000 } else { 10_000_000
 fn many_pending_timers_are_cheap_and_due_ones_are_delivered() {
     let rounds = size(5_000, LONG_TIMERS).div_ceil(ROUND);
     let (count, in_memory) = (rounds * ROUND, (rounds * ROUND / 8).clamp(256, 32_768).to_string());
-    let start = || {
-        Group::start(&Setup {
-            slaves: 0,
-            config: &[("timerEntriesInMemory", &in_memory)],
-            ..Setup::default()
-        })
-    };
+    let start =
+        || Group::start(&Setup { config: &[("timerEntriesInMemory", &in_memory)], ..Setup::single() });
 
     let group = start();
     // The padding is as long as the properties that the broker adds to a timer.
-    flood(&group.master, rounds, |_| format!("PAD\u{1}{:105}\u{2}", ""), |_| Vec::new(), ("Far", 1 + count));
-    let plain = Costs::measure(&group.master, "");
+    flood(group.master(), rounds, |_| format!("PAD\u{1}{:105}\u{2}", ""), |_| Vec::new(), ("Far", 1 + count));
+    let plain = Costs::measure(group.master(), "");
     drop(group);
 
     let group = start();
-    let (master, addr) = (&group.master, group.master.addr());
+    let (master, addr) = (group.master(), group.master().addr());
     send_pipelined(&addr, "Near", 1, |_| String::new());
     // One in a thousand is due after the restarts, so that deliveries come out of every run; the others over 39 days.
     let near_ms = now_ms() + 1_000 + rounds as i64 * 9;

@@ -9,10 +9,10 @@ use protocol::signature::Credentials;
 use serde_json::{Value, json};
 use testkit::wait::until;
 use tests::connection::{Connection, Response, tester};
+use tests::group::Setup;
 use tests::ledger;
 
 use super::{AclFixture, connect, expect, login};
-use crate::failover::group::Setup;
 
 const TOPIC: &str = "Metered";
 const SUCCESS: ResponseCode = ResponseCode::SUCCESS;

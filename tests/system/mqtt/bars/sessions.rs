@@ -6,10 +6,10 @@ use mqtt_proto::v5::{Disconnect, Publish};
 use testkit::timed::bound;
 use testkit::wait::until;
 use tests::gateway::Gateway;
+use tests::group::{Group, Setup};
 use tests::server::{Program, Server};
 
 use super::{Bench, PAYLOAD_BYTES, cpu_seconds, read_publish};
-use crate::failover::group::{Group, Setup};
 use crate::mqtt::client::{Client, bytes, changed, numbered, persistent, retained, subscription};
 
 /// The number of sessions that are created at once.
@@ -22,7 +22,13 @@ const WINDOW: usize = 64;
 fn offline_sessions_and_retained_messages_fit_in_memory_and_survive_a_failover() {
     // The default size, because the index of the active segment is in memory.
     let config = &[("mappedFileSizeCommitLog", "1073741824")];
-    let setup = Setup { members: 2, program: Program::MeasuredBroker, config, ..Setup::default() };
+    let setup = Setup {
+        members: 2,
+        master: Program::MeasuredBroker,
+        slave: Program::MeasuredBroker,
+        config,
+        ..Setup::default()
+    };
     let group = Group::start(&setup);
     let gateway = Gateway::start(&group.names.addr(), &[]);
     let count = 100_000;

@@ -1,15 +1,13 @@
 //! Runs a test's controllers as plain processes and calls their admin API as the operator does.
 
 use std::fs;
-use std::path::Path;
 
 use protocol::bodies::controller_status::{ControllerCommand, ControllerStatus};
 use testkit::http;
 use testkit::wait::until;
-use tests::group::owned;
-use tests::server::{Program, Server};
 
-use crate::failover::group::{CLUSTER, Setup, TOKEN};
+use super::{CLUSTER, Layout, TOKEN, owned};
+use crate::server::{Program, Server};
 
 /// The controllers of one Raft group.
 pub struct Quorum {
@@ -17,8 +15,9 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Configures the controllers under a directory, without starting them.
-    pub fn new(dir: &Path, offset: u16, token_file: &str, setup: &Setup<'_>) -> Quorum {
+    /// Configures the controllers without starting them.
+    pub(super) fn new(layout: &Layout<'_>) -> Quorum {
+        let Layout { setup, dir, offset, .. } = *layout;
         let port = |ordinal: u16| 9678 + 10 * ordinal + offset;
         let address = |ordinal| format!("127.0.0.1:{}", port(ordinal));
         let peers: Vec<String> = (0..setup.controllers).map(address).collect();
@@ -30,7 +29,7 @@ impl Quorum {
                 ("listenPort", &port.to_string()),
                 ("healthPort", &(port - 2).to_string()),
                 ("adminPort", &(port - 1).to_string()),
-                ("adminTokenFile", token_file),
+                ("adminTokenFile", &layout.token_file),
                 ("controllerStorePath", &dir.join(&name).join("store").display().to_string()),
                 ("controllerAddress", &address(ordinal)),
                 ("controllerPeers", &peers.join(";")),
