@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, TypeMeta};
-use kube::client::ClientBuilder;
-use kube::{Api, Client, Config};
+use kube::{Api, Client};
+use kubeconfig::ApiServer;
 use planner::object::Kind;
 
 use crate::metrics::Counters;
@@ -26,13 +26,13 @@ pub const MONITORS: [Kind; 2] = [Kind::PodMonitor, Kind::PrometheusRule];
 ///
 /// # Errors
 /// The configuration cannot be used.
-pub fn client(mut config: Config, counters: Counters) -> Result<Client, kube::Error> {
-    config.connect_timeout = Some(CONNECT_TIMEOUT);
+pub fn client(mut server: ApiServer, counters: Counters) -> Result<Client, kube::Error> {
+    server.config.connect_timeout = Some(CONNECT_TIMEOUT);
     let count = tower::util::MapRequestLayer::new(move |request: http::Request<kube::client::Body>| {
         counters.request(request.method().as_str(), request.uri());
         request
     });
-    Ok(ClientBuilder::try_from(config)?.with_layer(&count).build())
+    Ok(server.client()?.with_layer(&count).build())
 }
 
 /// Returns the child resource kinds. Those of the Prometheus operator and cert-manager are included only if enabled.

@@ -73,8 +73,9 @@ async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
         });
     }
 
-    let config = kube::Config::infer().await.context("find an API server: in a pod, or by a kubeconfig")?;
-    let client = operator::api::client(config, counters.clone()).context("set up the API server's client")?;
+    let server =
+        kubeconfig::ApiServer::infer().await.context("find an API server: in a pod, or by a kubeconfig")?;
+    let client = operator::api::client(server, counters.clone()).context("set up the API server's client")?;
     let members = Arc::new(operator::members::RemoteMembers::new());
 
     tracing::info!(version = daemon::build::VERSION, "gantry-operator starts");

@@ -41,7 +41,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("members", &["protocol", "planner", "client"]),
     ("console", &["protocol", "access", "remoting", "manifest", "planner", "client", "members", "daemon"]),
-    ("operator", &["manifest", "planner", "client", "members", "daemon"]),
+    ("kubeconfig", &[]),
+    ("operator", &["manifest", "planner", "client", "members", "daemon", "kubeconfig"]),
     (
         "local",
         &[
@@ -62,8 +63,18 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "manifest", "planner", "protocol", "client", "store", "members", "console", "daemon", "local",
-            "archive", "bench",
+            "manifest",
+            "planner",
+            "protocol",
+            "client",
+            "store",
+            "members",
+            "console",
+            "daemon",
+            "local",
+            "archive",
+            "bench",
+            "kubeconfig",
         ],
     ),
     ("testkit", &[]),
@@ -72,7 +83,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 
 /// Third-party crates that only the listed crates may use. A trailing `*` is a wildcard.
 const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
-    ("kube", &["operator", "cli", "manifest"]),
+    ("kube", &["operator", "cli", "kubeconfig", "manifest"]),
     ("kube-cel", &["manifest", "operator"]),
     ("kube-*", &["operator", "cli"]),
     ("k8s-openapi", &["operator", "cli", "manifest", "planner"]),

@@ -8,8 +8,9 @@ use futures::AsyncReadExt;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, LogParams, Patch, PatchParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Api, Client, Config};
+use kube::config::Kubeconfig;
+use kube::{Api, Client};
+use kubeconfig::{ApiServer, LoadError};
 use planner::object::{Kind, ObjectRef};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -32,7 +33,7 @@ impl<K: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug> Bui
 #[derive(Clone)]
 pub struct Kubernetes {
     pub client: Client,
-    config: Config,
+    server: ApiServer,
     pub namespace: String,
     address: String,
 }
@@ -45,35 +46,39 @@ impl KubeOptions {
     pub(super) async fn load(&self, default_namespace: Option<&str>) -> anyhow::Result<Kubernetes> {
         // Fails only if a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut config = match &self.context {
-            Some(context) => config_for_context(context).await?,
-            None => Config::infer().await.map_err(|error| {
+        let mut server = match &self.context {
+            Some(context) => server_of_context(context).await?,
+            None => ApiServer::infer().await.map_err(|error| match error {
                 // The kubeconfig error is more useful than the in-cluster error.
-                let why =
-                    std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
-                anyhow::anyhow!("load the kubeconfig: {why}; {REMEDY}")
+                LoadError::NotFound { kubeconfig, .. } => {
+                    anyhow::anyhow!("load the kubeconfig: {kubeconfig}; {REMEDY}")
+                }
+                error => error.into(),
             })?,
         };
+
+        let config = &mut server.config;
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.read_timeout = Some(RESPONSE_TIMEOUT);
         let address = config.cluster_url.to_string();
         let named = self.namespace.as_deref().or(default_namespace);
         let namespace = named.map_or_else(|| config.default_namespace.clone(), str::to_owned);
-        let client = Client::try_from(config.clone()).with_context(|| format!("connect to {address}"))?;
-        Ok(Kubernetes { client, config, namespace, address })
+
+        let client = server.clone().client().with_context(|| format!("connect to {address}"))?;
+        Ok(Kubernetes { client: client.build(), server, namespace, address })
     }
 }
 
-async fn config_for_context(context: &str) -> anyhow::Result<Config> {
+async fn server_of_context(context: &str) -> anyhow::Result<ApiServer> {
     let kubeconfig =
         Kubeconfig::read().map_err(|error| anyhow::anyhow!("load the kubeconfig: {error}; {REMEDY}"))?;
     let known: Vec<&str> = kubeconfig.contexts.iter().map(|known| known.name.as_str()).collect();
     if !known.contains(&context) {
         anyhow::bail!("there is no context {context} in the kubeconfig; there: {}", known.join(", "));
     }
-    let options = KubeConfigOptions { context: Some(context.to_owned()), ..KubeConfigOptions::default() };
-    let config = Config::from_custom_kubeconfig(kubeconfig, &options).await;
-    config.with_context(|| format!("use context {context} of the kubeconfig"))
+
+    let server = ApiServer::of_context(kubeconfig, Some(context)).await;
+    server.with_context(|| format!("use context {context} of the kubeconfig"))
 }
 
 impl Kubernetes {
@@ -98,10 +103,10 @@ impl Kubernetes {
 
     /// Returns the pod API without a read timeout, because forwarded connections may be idle indefinitely.
     pub fn pods(&self) -> anyhow::Result<Api<Pod>> {
-        let mut config = self.config.clone();
-        config.read_timeout = None;
-        let client = Client::try_from(config).with_context(|| format!("connect to {}", self.address))?;
-        Ok(Api::namespaced(client, &self.namespace))
+        let mut server = self.server.clone();
+        server.config.read_timeout = None;
+        let client = server.client().with_context(|| format!("connect to {}", self.address))?;
+        Ok(Api::namespaced(client.build(), &self.namespace))
     }
 
     /// Returns the clusters of all namespaces, or of this one where the user may see no other.

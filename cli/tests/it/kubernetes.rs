@@ -3,6 +3,7 @@
 mod api_server;
 mod in_console;
 mod laptop;
+mod network_proxy;
 
 use std::process::Output;
 

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use testkit::kubernetes::{SharedServer, Store, listen};
 
 pub struct ApiServer {
-    address: String,
+    pub address: String,
     pub store: SharedServer,
     dir: TempDir,
 }

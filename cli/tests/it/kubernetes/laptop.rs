@@ -15,7 +15,7 @@ use crate::fixture::{ClusterDir, Up};
 use crate::kubernetes::api_server::{ApiServer, CLUSTERS, PODS};
 
 /// Starts a local cluster, and a mock API server that presents its members as pods.
-fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
+pub fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, \
