@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use crate::disk::Disk;
 use crate::disk::marker::Marker;
 use crate::index::queue::Queue;
+use crate::invariants::assert_written;
 use crate::store::Store;
 
 /// Maximum number of tracked unconfirmed records. Beyond it, a confirmation notifies every queue that has waiters.
@@ -104,6 +105,7 @@ impl Store {
             confirmed.0.store(to, Ordering::SeqCst);
             return;
         };
+        assert_written("confirm", before, end);
 
         let Some(unconfirmed) = tail.unconfirmed.as_mut().filter(|_| before < to) else { return };
         confirmed.0.store(to, Ordering::SeqCst);

@@ -92,6 +92,15 @@ impl Epochs {
         Ok(true)
     }
 
+    /// Asserts that neither the promised nor the newest epoch has decreased. Only a truncation removes epochs.
+    fn assert_follows(&self, before: &Epochs) {
+        let newest = |epochs: &Epochs| epochs.epochs.last().map(|last| last.epoch);
+        assert!(
+            self.promised >= before.promised && newest(self) >= newest(before),
+            "an epoch decreases from {before:?} to {self:?}"
+        );
+    }
+
     /// Removes the epochs that start at or after `end`. Returns whether there were any.
     fn end_at(&mut self, end: u64) -> bool {
         let before = self.epochs.len();
@@ -158,6 +167,10 @@ impl Store {
         &self,
         edit: impl FnOnce(&mut Epochs) -> Result<bool, EpochError>,
     ) -> Result<(), EpochError> {
+        let edit = |epochs: &mut Epochs| {
+            let before = epochs.clone();
+            edit(epochs).inspect(|_| epochs.assert_follows(&before))
+        };
         if self.epochs.update(&*self.disk, edit)? { Ok(self.sync_dir(&self.config.dir)?) } else { Ok(()) }
     }
 }
@@ -190,5 +203,19 @@ mod tests {
         assert_eq!(known, Epochs { promised: 12, epochs: epochs(&[(6, 100), (8, 500), (12, 700)]) });
         assert!(known.end_at(500) && !known.end_at(500));
         assert_eq!(known, Epochs { promised: 12, epochs: epochs(&[(6, 100)]) });
+    }
+
+    #[test]
+    #[should_panic(expected = "an epoch decreases")]
+    fn lowering_the_promised_epoch_panics() {
+        let before = Epochs { promised: 9, epochs: Vec::new() };
+        Epochs { promised: 8, epochs: Vec::new() }.assert_follows(&before);
+    }
+
+    #[test]
+    #[should_panic(expected = "an epoch decreases")]
+    fn adding_an_older_epoch_panics() {
+        let before = Epochs { promised: 9, epochs: epochs(&[(5, 0)]) };
+        Epochs { promised: 9, epochs: epochs(&[(5, 0), (4, 100)]) }.assert_follows(&before);
     }
 }

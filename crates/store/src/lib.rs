@@ -12,6 +12,7 @@
 //!   [`retention`] (old segments)
 //! - Controller mode: `confirmed` (confirm offset), and `epochs`, `unclean_shutdown` and `starts` (offsets of idle
 //!   queues), which persist through `meta_file`
+//! - `invariants`: assertions on the log's offsets and segments
 //! - [`time`]: store timestamps that tolerate a wrong clock
 //! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): rejects stores written in a newer format
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -30,6 +31,7 @@ mod epochs;
 pub mod format;
 mod holes;
 pub mod index;
+mod invariants;
 mod item;
 mod log;
 mod meta_file;

@@ -146,6 +146,7 @@ impl Store {
 
         self.truncations.fetch_add(1, Ordering::AcqRel);
         self.apply_starts(&tail);
+        self.assert_consistent(&tail);
         drop((no_flush, spare, tail));
         self.threads.request_seal();
         Ok(())

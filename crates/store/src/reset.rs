@@ -47,6 +47,7 @@ impl Store {
         *spare = None;
         self.reset_state(segment, &mut tail);
 
+        self.assert_consistent(&tail);
         drop((no_flush, spare, tail));
         self.notify_appended();
         self.refresh_usage();

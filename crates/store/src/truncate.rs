@@ -130,6 +130,7 @@ impl Store {
         });
 
         self.apply_starts(&tail);
+        self.assert_consistent(&tail);
         drop((no_flush, spare, tail));
         self.notify_appended();
         self.threads.request_seal();

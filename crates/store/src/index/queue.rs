@@ -195,9 +195,36 @@ impl Queue {
         self.assigned.store(self.next(), Ordering::Relaxed);
     }
 
-    /// Adds the entry of a written record. Returns true when it is the queue's first in its segment.
+    /// Adds the entry of a record whose offset came from [`Queue::assign`]. Returns true when it is the queue's first in
+    /// its segment.
     pub(crate) fn push(&self, segment: u64, entry: &Entry, time: i64) -> bool {
         let mut inner = self.inner.write();
+        assert!(
+            entry.queue_offset == inner.next,
+            "offsets of {:?} are not contiguous: {} is appended where {} comes next",
+            *self,
+            entry.queue_offset,
+            inner.next
+        );
+        self.add_entry(&mut inner, segment, entry, time)
+    }
+
+    /// Adds the entry of a scanned or replicated record. Offsets before it may be missing, because their records are
+    /// damaged or expired. The caller skips a record whose offset is already used.
+    pub(crate) fn push_found(&self, segment: u64, entry: &Entry, time: i64) {
+        let mut inner = self.inner.write();
+        assert!(
+            entry.queue_offset >= inner.next,
+            "offsets of {:?} repeat: {} is indexed where {} comes next",
+            *self,
+            entry.queue_offset,
+            inner.next
+        );
+        self.add_entry(&mut inner, segment, entry, time);
+    }
+
+    #[inline(always)]
+    fn add_entry(&self, inner: &mut Inner, segment: u64, entry: &Entry, time: i64) -> bool {
         inner.next = entry.queue_offset + 1;
         self.assigned.store(inner.next.max(self.assigned.load(Ordering::Relaxed)), Ordering::Relaxed);
 
@@ -459,5 +486,24 @@ mod tests {
         let row = q.seal_row(1000).unwrap();
         assert_eq!(row, Row { first: 0, count: 3, min_time: 0, max_time: 2, at: 0 });
         assert_eq!(q.seal_row(2000).unwrap(), Row { first: 3, count: 0, min_time: 0, max_time: 0, at: 0 });
+    }
+
+    #[test]
+    #[should_panic(expected = "offsets of T/0 are not contiguous: 4 is appended where 3 comes next")]
+    fn append_that_skips_an_offset_panics() {
+        queue(3).push(1000, &Entry { queue_offset: 4, physical: 1030, size: 10, tags_code: 0 }, 3);
+    }
+
+    #[test]
+    #[should_panic(expected = "offsets of T/0 repeat: 2 is indexed where 3 comes next")]
+    fn indexing_an_offset_twice_panics() {
+        queue(3).push_found(1000, &Entry { queue_offset: 2, physical: 1030, size: 10, tags_code: 0 }, 3);
+    }
+
+    #[test]
+    fn appends_continue_after_a_found_record_that_skips_offsets() {
+        let q = queue(3);
+        q.push_found(1000, &Entry { queue_offset: 7, physical: 1030, size: 10, tags_code: 0 }, 3);
+        assert_eq!((q.gaps().pop(), q.assign()), (Some(3..7), 8));
     }
 }

@@ -76,7 +76,7 @@ pub(crate) fn index_record(
             _ => properties::tags_code(reserved.tags),
         };
         let entry = Entry { queue_offset, physical, size: record.total_size as u32, tags_code };
-        queue.push(segment.base, &entry, record.store_timestamp);
+        queue.push_found(segment.base, &entry, record.store_timestamp);
         indexed = Indexed::Entry(queue, tags_code);
     }
 

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::prewrite::MAX_FOLIO;
 use crate::disk::File;
+use crate::invariants::assert_written;
 use crate::segment::Segment;
 use crate::store::Store;
 
@@ -37,9 +38,11 @@ impl Store {
         let _guard = self.flushing.lock();
         let target = self.written.load(Ordering::Acquire);
         let from = self.flushed_offset();
-        if from >= target || self.is_stopped() {
+        // A truncation that failed has stopped the store, and may have lowered only the written offset.
+        if from == target || self.is_stopped() {
             return;
         }
+        assert_written("flushed", from, target);
 
         self.awaited_flushes.on_flush();
         for segment in self.segments_of(&(from..target)) {
