@@ -73,9 +73,11 @@ impl Confirmer {
         let mut active = self.active.lock();
         let active = active.as_mut()?;
 
-        let written = self.store.written();
         let flushed_acks = self.flushed_acks.load(Ordering::SeqCst);
-        let stored = if flushed_acks { self.store.flushed_offset() } else { written };
+        // Read the flushed offset first, or an append and a flush in between could move it past `written`.
+        let flushed = flushed_acks.then(|| self.store.flushed_offset());
+        let written = self.store.written();
+        let stored = flushed.unwrap_or(written);
 
         // Read the clock after the offsets, so that data confirmed under a lease was written before the lease expired.
         let now = now();

@@ -33,6 +33,8 @@ impl Outgoing {
         offset: u64,
         read: impl FnOnce(&mut Vec<u8>) -> Result<store::LogRead, E>,
     ) -> Result<store::LogRead, E> {
+        assert!(self.is_empty(), "the frame at {offset} replaces bytes that were not sent");
+
         self.frame.resize(HEADER_LEN, 0);
         self.frame.extend(self.confirmed.iter().flat_map(|at| at.to_be_bytes()));
         let result = read(&mut self.frame);
@@ -49,6 +51,8 @@ impl Outgoing {
     /// Queues a heartbeat ahead of the buffered frame, which must not be partly written. `next` is the end of that
     /// frame, or of the previous one if none is buffered.
     pub fn queue_heartbeat(&mut self, next: u64) {
+        assert!(self.is_idle(), "the heartbeat at {next} interrupts bytes that are being sent");
+
         let body =
             self.frame.len().saturating_sub(HEADER_LEN + self.confirmed.map_or(0, |_| CONFIRMED_LEN)) as u64;
         self.heartbeat.extend_from_slice(&wire::encode_header(FrameHeader { offset: next - body, size: 0 }));
@@ -72,5 +76,31 @@ impl Outgoing {
             first.clear();
             self.written = 0;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fill(out: &mut Outgoing) {
+        out.fill(7, |_| Ok::<_, ()>(store::LogRead { bytes: 0, from_memory: true })).unwrap();
+    }
+
+    #[test]
+    #[should_panic(expected = "the frame at 7 replaces bytes")]
+    fn replacing_an_unsent_frame_panics() {
+        let mut out = Outgoing::default();
+        fill(&mut out);
+        fill(&mut out);
+    }
+
+    #[test]
+    #[should_panic(expected = "the heartbeat at 7 interrupts bytes")]
+    fn heartbeat_inside_a_frame_panics() {
+        let mut out = Outgoing::default();
+        fill(&mut out);
+        out.on_written(1);
+        out.queue_heartbeat(7);
     }
 }

@@ -208,6 +208,14 @@ impl SyncSet {
     /// after every event and whenever the local log advances.
     pub fn confirm(&mut self, own: LocalOffsets, now: Instant) -> u64 {
         self.own = own;
+        assert!(
+            own.stored.max(self.confirmed) <= own.written,
+            "the master's log ends at {}, before its stored offset {} or its confirm offset {}",
+            self.own.written,
+            self.own.stored,
+            self.confirmed
+        );
+
         self.slaves.values_mut().for_each(|slave| slave.sync.on_written(own.written, now));
 
         if self.check_quorum(now).is_ok() {
@@ -281,6 +289,7 @@ impl SyncSet {
         let mut failing: Vec<_> = before.iter().filter(|member| self.should_remove(**member, now)).collect();
         failing.sort_by_key(|member| self.connected(**member).map(|slave| slave.last_report));
         for member in failing.into_iter().take(set.len().saturating_sub(self.policy.min_in_sync)) {
+            assert!(*member != self.master, "master {member} leaves its sync state set {before:?}");
             set.remove(member);
         }
 
@@ -496,5 +505,28 @@ mod tests {
             scenario.connect(1, 200);
             assert_eq!(scenario.confirmed(200), want, "{members:?}");
         }
+    }
+
+    #[test]
+    #[should_panic(expected = "ends at 150, before its stored offset 150 or its confirm offset 200")]
+    fn master_that_loses_confirmed_data_panics() {
+        let mut scenario = Scenario::new(1, &[0]);
+        scenario.confirmed(200);
+        scenario.confirmed(150);
+    }
+
+    #[test]
+    #[should_panic(expected = "ends at 150, before its stored offset 200")]
+    fn stored_offset_past_the_end_panics() {
+        let mut scenario = Scenario::new(1, &[0]);
+        scenario.set.confirm(LocalOffsets { written: 150, stored: 200 }, scenario.now);
+    }
+
+    #[test]
+    #[should_panic(expected = "master 0 leaves its sync state set {0, 1}")]
+    fn removing_the_master_from_its_set_panics() {
+        let mut scenario = Scenario::new(1, &[0, 1]);
+        scenario.set.unfit.insert(0);
+        scenario.proposal_after(0);
     }
 }
