@@ -11,6 +11,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::json::JsonBody;
 use protocol::requests::DecodeExt;
+use remoting::containment::contain;
 use remoting::{Caller, Peer, PeerClass, Reply, Service, Session};
 use tokio::task::JoinSet;
 
@@ -216,7 +217,9 @@ impl Session for Connection {
 
         match authorized.map_err(ResponseError::from).and_then(|()| self.route(&frame)) {
             Ok(HandlerResult::Ready(reply)) => self.respond(context, Ok(reply), out),
-            Ok(HandlerResult::Deferred(work)) => _ = self.pending.spawn(async move { (context, work.await) }),
+            Ok(HandlerResult::Deferred(work)) => {
+                _ = self.pending.spawn(contain(async move { (context, work.await) }))
+            }
             Err(error) => self.respond(context, Err(error), out),
         }
     }

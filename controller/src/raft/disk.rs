@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction};
+use remoting::containment::contain_blocking;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -54,7 +55,7 @@ impl Disk {
         blocking(move || {
             fs::create_dir_all(&dir)?;
             let file = dir.join("controller.redb");
-            let why = match std::panic::catch_unwind(|| Disk::open_file(&file)) {
+            let why = match std::panic::catch_unwind(|| contain_blocking(|| Disk::open_file(&file))) {
                 Ok(Err(e)) if damage::is_damage(&*e, &file) => e.to_string(),
                 Ok(opened) => return opened,
                 // redb asserts some properties of its header.

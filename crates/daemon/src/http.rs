@@ -20,6 +20,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
+use remoting::containment::{contain, contain_blocking};
 use remoting::port_limit::{Permit, PortLimit};
 use tls::{Acceptor, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -87,7 +88,7 @@ fn router(health: Health, metrics: Metrics) -> Router {
 /// time, so that this unauthenticated port cannot occupy more than one core.
 async fn scrape(metrics: Arc<Mutex<Metrics>>) -> Response {
     let metrics = metrics.lock_owned().await;
-    match tokio::task::spawn_blocking(move || metrics.encode()).await {
+    match tokio::task::spawn_blocking(move || contain_blocking(|| metrics.encode())).await {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(error) => probe_response(Err(format!("encode the metrics: {error}"))),
     }
@@ -108,7 +109,7 @@ async fn respond_and_close(
     // The socket is not always polled while a handler waits, so it cannot report the eviction.
     let mut response = tokio::select! {
         biased;
-        response = next.run(request) => response,
+        response = contain(next.run(request)) => response,
         () = connection.permit.evicted() => probe_response(Err("too many connections".to_owned())),
     };
     response.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
@@ -135,7 +136,8 @@ impl axum::serve::Listener for BoundedListener {
                         tokio::time::timeout(CONNECTION_TIMEOUT, async move { watched.evicted().await });
                     let deadline = Box::pin(async move { _ = evicted.await });
                     let acceptor = self.acceptor.clone();
-                    let stream = Stream::Opening(Box::pin(async move { acceptor.accept(stream).await }));
+                    let stream =
+                        Stream::Opening(Box::pin(contain(async move { acceptor.accept(stream).await })));
                     return (BoundedStream { stream, deadline: Some(deadline), permit }, peer);
                 }
                 Err(error) => {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`config`] | settings from a `.properties` file, the environment and `--set` flags |
 //! | [`startup`] | the body of `main`: logging, runtime, signal handlers |
+//! | [`tasks`] | supervision: a failed task or thread stops the process |
 //! | [`logs`] | text or JSON logging to standard error |
 //! | [`health`] | liveness and readiness |
 //! | [`metrics`] | request counters, callback gauges and process metrics |
@@ -33,4 +34,5 @@ pub mod metrics;
 pub mod open_files;
 pub mod signals;
 pub mod startup;
+pub mod tasks;
 pub mod tls;

@@ -2,6 +2,8 @@
 
 use tokio::sync::watch;
 
+use crate::tasks;
+
 /// The exit status after a second stop signal. Shells use it for "interrupted".
 const INTERRUPTED: i32 = 130;
 
@@ -28,7 +30,7 @@ impl Shutdown {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let shutdown = Self::new();
         let handle = shutdown.clone();
-        tokio::spawn(async move {
+        tokio::spawn(tasks::endless("signals", async move {
             let mut next = async || {
                 tokio::select! {
                     _ = terminate.recv() => "SIGTERM",
@@ -42,7 +44,7 @@ impl Shutdown {
             let second = next().await;
             tracing::warn!("second {second}: exiting without a clean shutdown");
             std::process::exit(INTERRUPTED);
-        });
+        }));
         Ok(shutdown)
     }
 
@@ -61,6 +63,11 @@ impl Shutdown {
         let mut receiver = self.stop.subscribe();
         // The sender lives as long as `self`, so the wait ends only with the signal.
         let _ = receiver.wait_for(|stop| *stop).await;
+    }
+
+    /// Returns the condition that the signal has been triggered, for [`tasks::until`].
+    pub fn triggered(&self) -> impl FnOnce() -> bool + use<> {
+        tasks::signalled(&self.receiver())
     }
 
     /// Returns the signal as a plain watch channel, for crates that do not depend on this one.

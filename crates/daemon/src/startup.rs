@@ -4,6 +4,7 @@ use anyhow::Context;
 
 use crate::logs::{self, LogFormat};
 use crate::signals::Shutdown;
+use crate::tasks;
 
 /// The settings that apply before a server runs.
 pub struct Startup {
@@ -14,7 +15,7 @@ pub struct Startup {
 }
 
 impl Startup {
-    /// Runs `serve` to completion. Its argument is triggered by SIGTERM or SIGINT.
+    /// Runs `serve` to completion, under [`tasks::supervise`]. Its argument is triggered by SIGTERM or SIGINT.
     ///
     /// # Errors
     /// The process could not be set up, or `serve` failed.
@@ -25,6 +26,7 @@ impl Startup {
             runtime.worker_threads(threads);
         }
         runtime.enable_all().build().context("start the runtime")?.block_on(async {
+            let _supervision = tasks::supervise();
             let shutdown = Shutdown::on_signals().context("install signal handlers")?;
             serve(shutdown).await
         })

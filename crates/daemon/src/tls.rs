@@ -97,6 +97,7 @@ impl Watcher {
     }
 
     fn run(mut self) {
+        crate::tasks::injection_point("tls-files");
         while self.tls.is_shared() {
             thread::sleep(POLL_INTERVAL);
             let outcome = self.reload_settings();

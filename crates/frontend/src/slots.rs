@@ -10,6 +10,7 @@ use access::ConnectionPermit;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use remoting::Caller;
+use remoting::containment::contain;
 use remoting::holders::Holders;
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -69,7 +70,7 @@ impl Slots {
         pending.insert(id, Caller::Address(from.to_canonical()), 1, None);
         drop(pending);
         let slot = ReleaseOnDrop(Arc::new(Slot { slots: self.clone(), id, login: Mutex::default() }));
-        let task = tasks.spawn(serve(slot.0.clone()).map(move |()| drop(slot)));
+        let task = tasks.spawn(contain(serve(slot.0.clone()).map(move |()| drop(slot))));
         if let Some(handle) = self.pending.lock().get_mut(id) {
             *handle = Some(task);
         }

@@ -2,6 +2,7 @@
 //!
 //! - [`connection`]: the per-connection loop, with batched writes, limits, and timeouts for idle and slow peers
 //! - [`server`]: accepting connections and shutdown; [`Handler`]: servers that respond synchronously
+//! - [`containment`]: marks the tasks whose panic ends a connection instead of the server
 //! - [`mailbox`]: lets other tasks send frames on a connection or wake its suspended requests
 //! - [`client`]: sends requests and matches responses by opaque id
 //! - `read_buffer`: the input of a server connection
@@ -21,6 +22,7 @@
 pub mod client;
 mod clock;
 pub mod connection;
+pub mod containment;
 pub mod handler;
 mod handshake;
 pub mod holders;

@@ -16,6 +16,7 @@ use tracing::{debug, info, warn};
 
 use crate::Shutdown;
 use crate::connection::{self, Peer, Session};
+use crate::containment::contain;
 use crate::handshake;
 use crate::holders::Caller;
 use crate::limits::{FIRST_REQUEST_TIMEOUT, Limits, Stats};
@@ -241,7 +242,7 @@ impl<S: Service> AcceptLoop<S> {
         let mut peer = Peer::new(id, canonical(addr), canonical(local), handle.mailbox.clone());
         let (service, shared, mut shutdown) =
             (self.service.clone(), self.shared.clone(), self.shutdown.clone());
-        let task = self.connections.spawn(async move {
+        let task = self.connections.spawn(contain(async move {
             let socket = match Box::pin(handshake::open(socket, &mut peer, &shared, &mut shutdown)).await {
                 Ok(socket) => socket,
                 Err(ended) => return ended.record(&peer, &shared.stats),
@@ -249,7 +250,7 @@ impl<S: Service> AcceptLoop<S> {
             let _ = open.handle.kind.set(socket.kind());
             open.set_caller(Caller::Address(peer.source(&shared.limits.proxy_protocol_from)));
             connection::run(socket, &peer, service.accept(&peer), open, shared, shutdown).await;
-        });
+        }));
         self.handles.insert(task.id(), handle);
     }
 

@@ -1,6 +1,8 @@
 //! Handles the events of a connection's endpoint. Never blocks: broker calls run in tasks, which report with [`TaskResult`].
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 
 use access::{Actions, Requirement};
@@ -8,6 +10,7 @@ use bytes::Bytes;
 use frontend::now_ms;
 use frontend::throttle::Throttle;
 use futures::FutureExt;
+use remoting::containment::contain;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
@@ -72,6 +75,8 @@ pub enum TaskResult {
     Declared(Delivery, u64),
     Committed(Delivery, Result<(), Error>),
     Rechecked(Result<(), Error>),
+    /// The panic of a task. It ends the connection, which would otherwise wait for the result forever.
+    Panicked(Box<dyn Any + Send>),
 }
 
 impl Links {
@@ -83,7 +88,7 @@ impl Links {
         done: UnboundedSender<TaskResult>,
     ) -> Links {
         let (pending_sends, waiting) = unbounded_channel();
-        peer.gateway.spawn(sender.clone().run(waiting, done.clone()));
+        peer.gateway.spawn(report_panic(sender.clone().run(waiting, done.clone()), done.clone()));
         let (wake, roles, first, transactions, last_transaction, sending_bytes, tasks) = Default::default();
         let mut throttle = Throttle::default();
         login.refresh(&mut throttle);
@@ -197,8 +202,9 @@ impl Links {
     }
 
     pub fn on_done(&mut self, done: TaskResult) {
-        self.tasks -= usize::from(!matches!(done, TaskResult::Stored(..)));
+        self.tasks -= usize::from(!matches!(done, TaskResult::Stored(..) | TaskResult::Panicked(_)));
         match done {
+            TaskResult::Panicked(panic) => resume_unwind(panic),
             TaskResult::Attached(id, _) if !self.roles.contains_key(&id) => {}
             TaskResult::Attached(id, Ok(role)) => {
                 let found = match &role {
@@ -366,8 +372,20 @@ impl Links {
     fn spawn(&mut self, task: impl Future<Output = TaskResult> + Send + 'static) {
         let (task, done) = (Box::pin(task), self.done.clone());
         self.tasks += 1;
-        self.peer.gateway.spawn(async move { _ = done.send(task.await) });
+        self.peer.gateway.spawn(report_panic(async move { _ = done.send(task.await) }, self.done.clone()));
     }
+}
+
+/// Passes a panic of `task` to its connection, instead of stopping the gateway.
+fn report_panic(
+    task: impl Future<Output = ()>,
+    done: UnboundedSender<TaskResult>,
+) -> impl Future<Output = ()> {
+    AssertUnwindSafe(contain(task)).catch_unwind().map(move |result| {
+        if let Err(panic) = result {
+            let _ = done.send(TaskResult::Panicked(panic));
+        }
+    })
 }
 
 /// Counts and logs an error sent to a peer.

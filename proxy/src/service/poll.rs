@@ -8,6 +8,7 @@ mod one_master;
 
 use std::sync::Arc;
 
+use remoting::containment::contain;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
@@ -22,7 +23,7 @@ type ResultSender = oneshot::Sender<Result<Delivery>>;
 pub fn spawn(pop: Box<Pop>, call: Arc<Call>) -> oneshot::Receiver<Result<Delivery>> {
     let (result_tx, result_rx) = oneshot::channel();
     if call.throttle.receive_paused_until().is_some() {
-        tokio::spawn(start_within_quota(pop, call, result_tx));
+        tokio::spawn(contain(start_within_quota(pop, call, result_tx)));
     } else {
         start(pop, call, result_tx);
     }
@@ -46,8 +47,8 @@ async fn start_within_quota(pop: Box<Pop>, call: Arc<Call>, result_tx: ResultSen
 
 fn start(pop: Box<Pop>, call: Arc<Call>, result_tx: ResultSender) {
     if pop.is_push || pop.topic.readable().count() <= 1 {
-        tokio::spawn(one_master::run(pop, call, result_tx));
+        tokio::spawn(contain(one_master::run(pop, call, result_tx)));
     } else {
-        tokio::spawn(all_masters::run(pop, call, result_tx));
+        tokio::spawn(contain(all_masters::run(pop, call, result_tx)));
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use hyper::body::Frame;
+use remoting::containment::contain;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -24,7 +25,7 @@ const MAX_UNREAD: usize = 16_384;
 
 pub fn open(call: Call, reader: Reader) -> Body {
     let (out, more) = mpsc::channel(MAX_UNREAD);
-    tokio::spawn(run(call, reader, out));
+    tokio::spawn(contain(run(call, reader, out)));
     Body { first: None, more: Some(more), ends_ok: true }
 }
 
