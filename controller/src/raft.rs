@@ -172,7 +172,7 @@ impl Node {
     /// Commits and applies a command. The command may still take effect after [`ResponseError::NotLeader`] or cancellation.
     pub async fn propose(&self, command: Command) -> Result<Applied, ResponseError> {
         // Validate locally first, so that a client that repeats a rejected request does not fill the log.
-        State::clone(&self.state()).apply(&command)?;
+        self.state().validate(&command)?;
         match tokio::time::timeout(COMMIT_TIMEOUT, self.raft.client_write(command)).await {
             Ok(Ok(written)) => Ok(written.data?),
             _ => Err(self.not_leader()),

@@ -7,6 +7,7 @@
 mod alter_set;
 mod elect;
 mod forget;
+mod invariants;
 mod register;
 
 use std::collections::BTreeMap;
@@ -121,6 +122,26 @@ impl State {
             Command::ForgetGroup { group, version } => forget::group(self, group, *version)?,
         }
         Ok(Applied::Done)
+    }
+
+    /// Tries a command on a copy of the state, before it is proposed.
+    ///
+    /// # Errors
+    /// Those of [`State::apply`].
+    ///
+    /// # Panics
+    /// The command is accepted but violates an invariant. [`State::apply`] does not assert this, because a panic on a
+    /// committed entry would stop every controller at every start.
+    pub fn validate(&self, command: &Command) -> Result<(), Rejected> {
+        let mut next = self.clone();
+        next.apply(command)?;
+
+        for (name, after) in &next.groups {
+            if let Some(before) = self.groups.get(name) {
+                invariants::assert_preserved(before, after);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the sender's group, or `None` if the sender must register first.

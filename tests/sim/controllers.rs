@@ -127,6 +127,10 @@ impl Controllers {
     /// Commits the next proposal if it is due. Returns it if it is an election that started an epoch.
     pub fn commit(&mut self, env: &mut Env) -> Option<Elect> {
         let Proposal { command, requester, .. } = self.proposals.pop_front_if(|open| open.due <= env.now)?;
+        // Runs the controller's assertions. A mutant must be detected by its effect instead.
+        if env.mutant.is_none() {
+            _ = self.state.validate(&command);
+        }
         let applied = self.state.apply(&command);
         if let Some((call, mut from)) = requester {
             if let Ok(Applied::Registered(incarnation)) = applied {
