@@ -9,6 +9,7 @@ pub(crate) mod forward;
 pub mod identities;
 pub mod ownership;
 pub mod pending;
+pub mod requests;
 pub mod response;
 pub mod revocation;
 pub mod router;

@@ -11,6 +11,7 @@ use crate::archive::cold::{self, Miss};
 use crate::broker::Broker;
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
+use crate::connection::requests::{self, Purpose};
 use crate::connection::response::{HandlerResult, LongPoll};
 use crate::connection::wake::WakeHandle;
 use crate::connection::{auth, router};
@@ -45,12 +46,7 @@ fn must_wait(broker: &Broker, code: RequestCode, response: &Response) -> bool {
 }
 
 fn is_statistics(code: RequestCode) -> bool {
-    matches!(
-        code,
-        RequestCode::GET_TOPIC_STATS_INFO
-            | RequestCode::GET_CONSUME_STATS
-            | RequestCode::GET_BROKER_CONSUME_STATS
-    )
+    requests::purpose(code) == Purpose::Statistics
 }
 
 struct Waiting {

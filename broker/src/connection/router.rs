@@ -1,5 +1,5 @@
 //! Dispatches requests to handlers by request code, decoding their fields and encoding their results. Sends and replies
-//! are dispatched in `session.rs`.
+//! are dispatched in `session.rs`. Each code also has a row in [`requests`].
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
@@ -13,6 +13,7 @@ use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
 use crate::connection::ownership::Request;
+use crate::connection::requests::{self, OnSlave, Server};
 use crate::connection::response::{HandlerResult, SuspendedRequest};
 use crate::handlers::admin::{
     cleaning, connections, consumers, groups, ha, messages, offsets, queues, replication, runtime, settings,
@@ -355,7 +356,9 @@ pub fn dispatch(
         }
         RequestCode::GET_TIMER_METRICS => HandlerResult::body(&replication::timer_metrics(broker)),
 
-        later if is_for_brokers(later) => return Err(ResponseError::not_supported(later.name())),
+        code if requests::server(code) == Server::Broker => {
+            return Err(ResponseError::not_supported(code.name()));
+        }
         other => return Err(unsupported::error(other)),
     })
 }
@@ -373,87 +376,17 @@ fn decode_body<T: JsonBody>(raw_body: &[u8]) -> Result<T, ResponseError> {
 }
 
 /// Rejects the requests that only a master may serve.
-pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
-    match code {
-        RequestCode::UPDATE_AND_CREATE_TOPIC
-        | RequestCode::UPDATE_AND_CREATE_TOPIC_LIST
-        | RequestCode::DELETE_TOPIC_IN_BROKER
-        | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
-        | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
-        | RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN
-        | RequestCode::DELETE_SUBSCRIPTIONGROUP => Err(ResponseError::read_only_on_slave()),
-        RequestCode::POP_MESSAGE
-        | RequestCode::ACK_MESSAGE
-        | RequestCode::BATCH_ACK_MESSAGE
-        | RequestCode::CHANGE_MESSAGE_INVISIBLETIME
-        | RequestCode::PEEK_MESSAGE
-        | RequestCode::NOTIFICATION
-        | RequestCode::POLLING_INFO
-        | RequestCode::START_POP_GROUP
-        | RequestCode::SET_MESSAGE_REQUEST_MODE => Err(pop::master_only_error()),
-        RequestCode::END_TRANSACTION => {
-            Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "transactions are ended by the master"))
-        }
-        RequestCode::RECALL_MESSAGE => Err(ResponseError::new(
-            ResponseCode::SLAVE_NOT_AVAILABLE,
-            "recall failed, broker service not available",
-        )),
-        RequestCode::RESUME_CHECK_HALF_MESSAGE | RequestCode::GET_OPEN_TRANSACTIONS => Err(
-            ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "only the master tracks open transactions"),
-        ),
-        RequestCode::CONSUMER_SEND_MSG_BACK
-        | RequestCode::RESEND_DEAD_LETTER
-        | RequestCode::SEND_REPLY_MESSAGE
-        | RequestCode::SEND_REPLY_MESSAGE_V2 => Err(ResponseError::master_only()),
-        RequestCode::POP_LITE_MESSAGE
-        | RequestCode::LITE_SUBSCRIPTION_CTL
-        | RequestCode::GET_BROKER_LITE_INFO
-        | RequestCode::GET_PARENT_TOPIC_INFO
-        | RequestCode::GET_LITE_TOPIC_INFO
-        | RequestCode::GET_LITE_CLIENT_INFO
-        | RequestCode::GET_LITE_GROUP_INFO
-        | RequestCode::TRIGGER_LITE_DISPATCH => {
-            Err(ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, "lite topics are served by the master"))
-        }
-        _ if code.is_mqtt_request() => Err(crate::mqtt::master_only_error()),
-        _ => Ok(()),
-    }
-}
-
-/// Returns whether Java RocketMQ brokers serve this request code.
-fn is_for_brokers(code: RequestCode) -> bool {
-    let elsewhere = matches!(
-        code,
-        // Served by name servers.
-        RequestCode::PUT_KV_CONFIG
-            | RequestCode::GET_KV_CONFIG
-            | RequestCode::DELETE_KV_CONFIG
-            | RequestCode::REGISTER_BROKER
-            | RequestCode::UNREGISTER_BROKER
-            | RequestCode::GET_ROUTEINFO_BY_TOPIC
-            | RequestCode::GET_BROKER_CLUSTER_INFO
-            | RequestCode::WIPE_WRITE_PERM_OF_BROKER
-            | RequestCode::ADD_WRITE_PERM_OF_BROKER
-            | RequestCode::GET_ALL_TOPIC_LIST_FROM_NAMESERVER
-            | RequestCode::DELETE_TOPIC_IN_NAMESRV
-            | RequestCode::REGISTER_TOPIC_IN_NAMESRV
-            | RequestCode::GET_KVLIST_BY_NAMESPACE
-            | RequestCode::GET_TOPICS_BY_CLUSTER
-            | RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_NS
-            | RequestCode::GET_UNIT_TOPIC_LIST
-            | RequestCode::GET_HAS_UNIT_SUB_TOPIC_LIST
-            | RequestCode::GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST
-            | RequestCode::UPDATE_NAMESRV_CONFIG
-            | RequestCode::GET_NAMESRV_CONFIG
-            | RequestCode::QUERY_DATA_VERSION
-            | RequestCode::BROKER_HEARTBEAT
-            // Served by clients.
-            | RequestCode::CHECK_TRANSACTION_STATE
-            | RequestCode::NOTIFY_CONSUMER_IDS_CHANGED
-            | RequestCode::NOTIFY_UNSUBSCRIBE_LITE
-            | RequestCode::RESET_CONSUMER_CLIENT_OFFSET
-            | RequestCode::GET_CONSUMER_STATUS_FROM_CLIENT
-            | RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT
-    );
-    !elsewhere && !code.is_controller_request() && RequestCode::ALL.contains(&code)
+fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
+    let not_available = |remark| ResponseError::new(ResponseCode::SLAVE_NOT_AVAILABLE, remark);
+    Err(match requests::on_slave(code) {
+        OnSlave::Serve => return Ok(()),
+        OnSlave::NoChanges => ResponseError::read_only_on_slave(),
+        OnSlave::NoWrites => ResponseError::master_only(),
+        OnSlave::NoPop => pop::master_only_error(),
+        OnSlave::NoLite => not_available("lite topics are served by the master"),
+        OnSlave::NoMqtt => crate::mqtt::master_only_error(),
+        OnSlave::NoCommit => not_available("transactions are ended by the master"),
+        OnSlave::NoHalves => not_available("only the master tracks open transactions"),
+        OnSlave::NoRecall => not_available("recall failed, broker service not available"),
+    })
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use access::{Account, Privilege};
-use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::signature::{ACCESS_KEY, CHARGED_TO, ON_BEHALF_OF};
 use remoting::{Caller, Peer};
 
 use crate::broker::Broker;
 use crate::connection::auth;
+use crate::connection::requests::{self, Purpose};
 use crate::tables::share::Share;
 use crate::tables::tenant::Tenant;
 
@@ -40,7 +40,7 @@ pub fn of(
     let is_proxied = account.privilege == Privilege::Inner;
     let account = charged_account(broker, frame, account);
     // Administrators and the operator create the topics and groups of all tenants, so no share applies to them.
-    if account.privilege >= Privilege::Super && is_provisioning(RequestCode(frame.header.code)) {
+    if account.privilege >= Privilege::Super && requests::purpose(frame.code()) == Purpose::Provisioning {
         return None;
     }
     let holder = match account.privilege {
@@ -66,15 +66,4 @@ pub fn share_of_send(broker: &Broker, frame: &FrameView<'_>, topic: &str) -> Opt
 fn charged_account(broker: &Broker, frame: &FrameView<'_>, signer: Arc<Account>) -> Arc<Account> {
     let named = (signer.privilege == Privilege::Inner).then(|| frame.header.ext.get(CHARGED_TO)).flatten();
     named.and_then(|name| broker.access.authorizer.account(&name)).unwrap_or(signer)
-}
-
-fn is_provisioning(code: RequestCode) -> bool {
-    matches!(
-        code,
-        RequestCode::UPDATE_AND_CREATE_TOPIC
-            | RequestCode::UPDATE_AND_CREATE_TOPIC_LIST
-            | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
-            | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
-            | RequestCode::SET_MESSAGE_REQUEST_MODE
-    )
 }

@@ -10,8 +10,8 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::requests::SendMessage;
 
-use crate::connection::caller::{is_reply, is_send};
 use crate::connection::error::ResponseError;
+use crate::connection::requests::{self, Quota};
 use crate::tables::tenant::Tenant;
 
 /// Replaces [`MAX_THROTTLE_DELAY`] for one-way requests, whose senders have no timeout and cannot see a rejection. It is
@@ -24,26 +24,11 @@ const MAX_COPY_DELAY: Duration = Duration::from_secs(30);
 const MAX_HOLD: Duration = Duration::from_millis(100);
 /// Slows down a client that retries without a backoff.
 const PAUSE_AFTER_REJECTION: Duration = Duration::from_millis(50);
-/// This many of [`Class::Essential`] count as one request, which stops a flood without delaying real clients.
+/// This many of [`Quota::Essential`] count as one request, which stops a flood without delaying real clients.
 const ESSENTIAL_PER_REQUEST: u8 = 100;
 /// A suspended request may start early by its age divided by this, so that the oldest of a user's requests goes first.
 const AGE_PER_HEAD_START: u32 = 32;
 const MAX_HEAD_START: Duration = Duration::from_millis(500);
-
-/// How quotas treat a request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Class {
-    Send,
-    /// Returns messages, and can be suspended.
-    Poll,
-    /// Returns messages at once.
-    Lookup,
-    /// An administrative request whose handler calls [`charge_copy`].
-    Copy,
-    /// Not rejected on arrival, because that would cause redeliveries, rebalancing or transaction checks.
-    Essential,
-    Other,
-}
 
 /// The quota state of one connection.
 #[derive(Default)]
@@ -80,19 +65,19 @@ impl Throttle {
         is_forwarded: bool,
         now: Instant,
     ) -> Result<(), QuotaExceeded> {
-        let class = classify(frame.code());
+        let class = requests::quota(frame.code());
         let charges: &[_] = match class {
-            Class::Send => &[(Rate::Requests, 1), (Rate::SendBytes, message_bytes(frame))],
-            Class::Lookup | Class::Copy => &[(Rate::Requests, 1), (Rate::ReceiveBytes, 0)],
-            Class::Poll | Class::Other => &[(Rate::Requests, 1)],
-            Class::Essential => {
+            Quota::Send => &[(Rate::Requests, 1), (Rate::SendBytes, message_bytes(frame))],
+            Quota::Lookup | Quota::Copy => &[(Rate::Requests, 1), (Rate::ReceiveBytes, 0)],
+            Quota::Poll | Quota::Other => &[(Rate::Requests, 1)],
+            Quota::Essential => {
                 self.uncharged = (self.uncharged + 1) % ESSENTIAL_PER_REQUEST;
                 if self.uncharged == 0 { &[(Rate::Requests, 1)] } else { &[] }
             }
         };
-        let may_reject = class != Class::Essential;
+        let may_reject = class != Quota::Essential;
         // Members forward one-way sends as two-way requests, and have already rejected the two-way ones over the quota.
-        let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Class::Send);
+        let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Quota::Send);
         let max_delay = if is_oneway && may_reject { MAX_ONEWAY_DELAY } else { MAX_THROTTLE_DELAY };
         // A forwarded send may have a client that waits, and the member has already spread out the one-way sends.
         let max_hold = if frame.header.is_oneway() && may_reject {
@@ -146,7 +131,7 @@ pub fn charge_copy(bytes: usize) -> Result<(), ResponseError> {
 
 /// Returns whether the response to a request counts against `receiveBytesPerSecond`.
 pub fn returns_messages(code: RequestCode) -> bool {
-    matches!(classify(code), Class::Poll | Class::Lookup)
+    matches!(requests::quota(code), Quota::Poll | Quota::Lookup)
 }
 
 /// Returns when to try a pull or pop again, or `None` if it may read messages now. The wait is short, so that a changed
@@ -164,35 +149,6 @@ pub fn rejection(request: RequestCode, exceeded: &QuotaExceeded) -> ResponseErro
         _ => ResponseCode::SYSTEM_BUSY,
     };
     ResponseError::new(code, exceeded.to_string())
-}
-
-fn classify(code: RequestCode) -> Class {
-    match code {
-        _ if is_send(code) || is_reply(code) => Class::Send,
-        RequestCode::PULL_MESSAGE
-        | RequestCode::LITE_PULL_MESSAGE
-        | RequestCode::POP_MESSAGE
-        | RequestCode::POP_LITE_MESSAGE => Class::Poll,
-        RequestCode::PEEK_MESSAGE | RequestCode::QUERY_MESSAGE | RequestCode::VIEW_MESSAGE_BY_ID => Class::Lookup,
-        RequestCode::CONSUME_MESSAGE_DIRECTLY
-        | RequestCode::RESEND_DEAD_LETTER
-        | RequestCode::RESUME_CHECK_HALF_MESSAGE => Class::Copy,
-        RequestCode::HEART_BEAT
-        | RequestCode::UNREGISTER_CLIENT
-        | RequestCode::GET_CONSUMER_LIST_BY_GROUP
-        | RequestCode::QUERY_ASSIGNMENT
-        // A client may take a failed query for a missing offset, and then skips its backlog.
-        | RequestCode::QUERY_CONSUMER_OFFSET
-        | RequestCode::UPDATE_CONSUMER_OFFSET
-        | RequestCode::LOCK_BATCH_MQ
-        | RequestCode::UNLOCK_BATCH_MQ
-        | RequestCode::ACK_MESSAGE
-        | RequestCode::BATCH_ACK_MESSAGE
-        | RequestCode::CHANGE_MESSAGE_INVISIBLETIME
-        | RequestCode::CONSUMER_SEND_MSG_BACK
-        | RequestCode::END_TRANSACTION => Class::Essential,
-        _ => Class::Other,
-    }
 }
 
 /// Returns the size of a send's body and properties.

@@ -1,12 +1,10 @@
 //! Selects the requests that a member forwards to the master of its group.
 
-use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage};
 
 use crate::broker::Broker;
-use crate::connection::caller::is_send;
-use crate::connection::router::check_on_slave;
+use crate::connection::requests::{self, Forward};
 use crate::handlers::admin::users;
 
 /// Behaviour of a forwarded request when there is no master.
@@ -21,26 +19,14 @@ pub(super) enum MasterNeed {
 /// Returns how much a request needs the master, or `None` if this member serves it locally.
 pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<MasterNeed> {
     let is_master = broker.role.is_master();
-    let is_preferred = match RequestCode(frame.header.code) {
-        code if is_send(code) || check_on_slave(code).is_err() => return Some(MasterNeed::Required),
-        code if access::changes_users(code) && users::is_for_master(frame) => {
-            return Some(MasterNeed::Required);
-        }
-        RequestCode::INVOKE_BROKER_TO_RESET_OFFSET | RequestCode::CLONE_GROUP_OFFSET => {
-            return Some(MasterNeed::Required);
-        }
-        RequestCode::UPDATE_CONSUMER_OFFSET
-        | RequestCode::QUERY_CONSUMER_OFFSET
-        | RequestCode::LOCK_BATCH_MQ
-        | RequestCode::UNLOCK_BATCH_MQ => true,
-        // A restarted member learns of consumers only from their next heartbeats.
-        RequestCode::GET_CONSUMER_LIST_BY_GROUP => !is_master,
-        RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
-            !is_master && !can_serve_pull(broker, frame)
-        }
-        // Before anything is confirmed, every queue seems empty.
-        RequestCode::GET_MAX_OFFSET => broker.store.confirmed() == 0,
-        _ => false,
+    let is_preferred = match requests::forward(frame.code()) {
+        Forward::Never => return None,
+        Forward::Required => return Some(MasterNeed::Required),
+        Forward::IfAsked => return users::is_for_master(frame).then_some(MasterNeed::Required),
+        Forward::Preferred => true,
+        Forward::IfSlave => !is_master,
+        Forward::IfUnreadable => !is_master && !can_serve_pull(broker, frame),
+        Forward::IfEmpty => broker.store.confirmed() == 0,
     };
     is_preferred.then_some(MasterNeed::Preferred)
 }
