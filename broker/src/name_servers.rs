@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::signals::Shutdown;
+use daemon::tasks;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -183,7 +184,7 @@ impl Supervisor {
             membership: membership.subscribe(),
             reports: self.report.clone(),
         };
-        let task = tokio::spawn(name_server.serve());
+        let task = tokio::spawn(tasks::named("registration", name_server.serve()));
         self.tasks.insert(name, TaskHandle { number, external, membership, unregister_at: None, task });
     }
 

@@ -10,13 +10,14 @@ use daemon::addresses::{self, BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tasks::{Tasks, injection_point, signalled};
 use daemon::tls::{self, Port, Tls};
 use store::disk::mirror;
 use store::disk::real::RealDisk;
 use store::{OpenError, Store};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::AbortHandle;
 use tracing::{error, info, warn};
 
 use crate::archive::{handover, standby};
@@ -213,7 +214,7 @@ struct Process {
     tls: Tls,
     shutdown: Shutdown,
     /// Background tasks, which end with the process.
-    tasks: JoinSet<()>,
+    tasks: Tasks,
     liveness_task: AbortHandle,
 }
 
@@ -231,13 +232,13 @@ impl Process {
         let tls = tls::start(&base.config.tls, &metrics)?;
         let token = base.config.admin_token_file.clone();
         let member = Member::new(base, persistence, health.clone());
-        let mut tasks = JoinSet::new();
+        let mut tasks = Tasks::default();
         if let Some(listener) = listeners.http {
             let health = health.clone();
             let metrics = metrics.clone();
-            tasks.spawn(async move {
+            tasks.spawn("http-port", async move {
                 if let Err(e) = daemon::http::serve(listener, health, metrics).await {
-                    error!("the http server failed, probes will fail: {e}");
+                    error!("the http server failed: {e}");
                 }
             });
         }
@@ -245,14 +246,18 @@ impl Process {
         if let (Some(listener), Some(token)) = (listeners.admin, token) {
             let member = member.clone();
             let tls = tls.clone();
-            tasks.spawn(async move {
+            tasks.spawn("admin-port", async move {
                 if let Err(e) = daemon::admin::serve(listener, &tls, token, member).await {
-                    error!("the admin server failed, the operator cannot manage this broker: {e}");
+                    error!("the admin server failed: {e}");
                 }
             });
         }
         health.set_started();
-        let liveness_task = tasks.spawn(health.clone().run_heartbeat(shutdown.clone()));
+        let liveness_task = tasks.spawn_until(
+            "liveness",
+            shutdown.triggered(),
+            health.clone().run_heartbeat(shutdown.clone()),
+        );
         Ok(Process { member, health, metrics, tls, shutdown, tasks, liveness_task })
     }
 
@@ -261,7 +266,7 @@ impl Process {
         tokio::task::block_in_place(|| self.member.load_saved())?;
         let mut watch = LiveWatch::new(file.clone());
         watch.poll(&self.member).await;
-        self.tasks.spawn(watch.run(self.member.clone()));
+        self.tasks.spawn("live-settings", watch.run(self.member.clone()));
         loop {
             if let Some(config) = tokio::task::block_in_place(|| self.member.try_start(&file))? {
                 return Ok(config);
@@ -320,9 +325,13 @@ impl Process {
     /// Starts the store's threads, the metrics and the probes, and lets live settings reach the broker.
     fn go_live(&mut self, broker: &Arc<Broker>) -> Result<(), RunError> {
         self.health.set_started();
-        self.tasks.spawn(self.health.clone().run_heartbeat(self.shutdown.clone()));
+        self.tasks.spawn_until(
+            "liveness",
+            self.shutdown.triggered(),
+            self.health.clone().run_heartbeat(self.shutdown.clone()),
+        );
         metrics::register(&self.metrics, broker, &broker.connections);
-        self.tasks.spawn(broker.access.clone().watch());
+        self.tasks.spawn("access-files", broker.access.clone().watch());
         // Protect scheduled messages before retention can delete any segment.
         tokio::task::block_in_place(|| schedule::retention::update_hold(broker));
         broker.store.start().map_err(RunError::Start)?;
@@ -340,7 +349,7 @@ impl Process {
     ) -> Result<bool, RunError> {
         standby::begin(broker, &self.health);
         self.go_live(broker)?;
-        let mut background = JoinSet::new();
+        let mut background = Tasks::default();
         maintain_store(broker, &self.health, &mut background);
         let ports: Vec<_> = sockets.clients.iter().chain(&sockets.slaves).chain(secure).collect();
         let mut failed = broker.store.stopped();
@@ -379,12 +388,12 @@ fn prepare_role(broker: &Broker) -> Result<Option<String>, RunError> {
 }
 
 /// Starts the tasks that a store needs whether or not the broker serves clients.
-fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut JoinSet<()>) {
-    tasks.spawn(persist_offsets(broker.clone()));
-    tasks.spawn(disk_health::watch(broker.clone(), health.clone()));
-    tasks.spawn(update_retention_hold(broker.clone()));
+fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut Tasks) {
+    tasks.spawn("offset-persistence", persist_offsets(broker.clone()));
+    tasks.spawn("disk-health", disk_health::watch(broker.clone(), health.clone()));
+    tasks.spawn("retention-hold", update_retention_hold(broker.clone()));
     let broker = broker.clone();
-    tasks.spawn(async move { crate::timer::maintain_runs(&broker, &broker.timers).await });
+    tasks.spawn("timer-index", async move { crate::timer::maintain_runs(&broker, &broker.timers).await });
 }
 
 fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
@@ -413,37 +422,47 @@ async fn serve(
     let limits = broker.config.limits();
     // Connections close shortly after the broker starts rejecting requests, so that pending responses are sent first.
     let (stop_connections, connections_stop) = watch::channel(false);
-    let mut servers = JoinSet::new();
+    let mut servers = Tasks::default();
     let main_ports = sockets.clients.map(|listener| (listener, Port::Main));
     for (listener, port) in main_ports.into_iter().chain(secure.zip(Some(Port::Secure))) {
-        servers.spawn(remoting::serve_tls(
+        let accept = remoting::serve_tls(
             listener,
             broker.tls.acceptor(port),
             service.clone(),
             limits.clone(),
             broker.connections.clone(),
             connections_stop.clone(),
-        ));
+        );
+        servers.spawn_until("client-port", signalled(&connections_stop), accept);
     }
     let (stop_role, role_stop) = watch::channel(false);
-    let role =
-        tokio::spawn(role::transition::run(broker.clone(), sockets.slaves, handing_over_to, role_stop));
+    let mut role = Tasks::default();
+    role.spawn_until(
+        "role",
+        signalled(&role_stop),
+        role::transition::run(broker.clone(), sockets.slaves, handing_over_to, role_stop),
+    );
     let (registered, is_registered) = watch::channel(broker.live.load().name_servers.is_empty());
     let leave = Shutdown::new();
-    let mut membership = tokio::spawn(name_servers::run(broker.clone(), registered, leave.clone()));
-    let mut failover = controller_mode::start(broker);
-    let mut background = JoinSet::new();
+    let mut membership = Tasks::default();
+    membership.spawn_until(
+        "name-servers",
+        leave.triggered(),
+        name_servers::run(broker.clone(), registered, leave.clone()),
+    );
+    let failover = controller_mode::start(broker);
+    let mut background = Tasks::default();
     maintain_store(broker, health, &mut background);
-    background.spawn(repair::run(broker.clone()));
-    background.spawn(crate::archive::topic::run(broker.clone()));
-    background.spawn(crate::connection::auth::reseal_on_key_change(broker.clone()));
-    background.spawn(crate::connection::revocation::run(broker.clone()));
-    background.spawn(watch_clients(broker.clone()));
+    background.spawn("repair", repair::run(broker.clone()));
+    background.spawn("topic-restores", crate::archive::topic::run(broker.clone()));
+    background.spawn("password-resealing", crate::connection::auth::reseal_on_key_change(broker.clone()));
+    background.spawn("revocation", crate::connection::revocation::run(broker.clone()));
+    background.spawn("client-scan", watch_clients(broker.clone()));
     let b = broker.clone();
-    background.spawn(async move { crate::lite::expiry::run(&b.lite_context()).await });
-    background.spawn(crate::mqtt::maintenance::run(broker.clone()));
-    background.spawn(replicate_offsets(broker.clone()));
-    background.spawn(watch_readiness(broker.clone(), health.clone(), is_registered));
+    background.spawn("lite-expiry", async move { crate::lite::expiry::run(&b.lite_context()).await });
+    background.spawn("mqtt-maintenance", crate::mqtt::maintenance::run(broker.clone()));
+    background.spawn("offset-replication", replicate_offsets(broker.clone()));
+    background.spawn("readiness", watch_readiness(broker.clone(), health.clone(), is_registered));
     let mut failed = broker.store.stopped();
     let outcome = tokio::select! {
         () = shutdown.wait() => Ok(()),
@@ -460,12 +479,12 @@ async fn serve(
     shutdown.trigger();
     leave.trigger();
     // Unregister first, so that clients get no route to a closed port.
-    let _ = tokio::time::timeout(std::time::Duration::from_secs(5), &mut membership).await;
+    let _ = tokio::time::timeout(std::time::Duration::from_secs(5), membership.join()).await;
     stop_connections.send_replace(true);
-    while servers.join_next().await.is_some() {}
+    servers.join().await;
     // Stop replication last, so that slaves receive every acknowledged message.
     stop_role.send_replace(true);
-    let _ = role.await;
+    role.join().await;
     failover.shutdown().await;
     outcome
 }
@@ -525,10 +544,12 @@ async fn persist_offsets(broker: Arc<Broker>) {
     loop {
         tokio::time::sleep(broker.config.offset_interval).await;
         let work = broker.clone();
-        match tokio::task::spawn_blocking(move || work.persist_offsets()).await {
-            Ok(Err(e)) => warn!("consumer offsets not written, retrying: {e}"),
-            Ok(Ok(())) => {}
-            Err(_) => return,
+        let persist = move || {
+            injection_point("offset-write");
+            work.persist_offsets()
+        };
+        if let Ok(Err(e)) = tokio::task::spawn_blocking(persist).await {
+            warn!("consumer offsets not written, retrying: {e}");
         }
     }
 }

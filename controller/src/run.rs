@@ -10,6 +10,7 @@ use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tasks;
 use daemon::tls::{self, Port, Tls};
 use remoting::Limits;
 use tokio::net::TcpListener;
@@ -113,11 +114,12 @@ pub async fn run(
 
     let probes = async {
         let Some(listener) = listeners.health else { return pending().await };
-        daemon::http::serve(listener, health.clone(), metrics).await
+        tasks::named("http-port", daemon::http::serve(listener, health.clone(), metrics)).await
     };
     let admin = async {
         let Some(listener) = listeners.admin else { return pending().await };
-        daemon::admin::serve_with_commands(listener, &tls, token_file, controller.clone()).await
+        let serve = daemon::admin::serve_with_commands(listener, &tls, token_file, controller.clone());
+        tasks::named("admin-port", serve).await
     };
     let close = Shutdown::new();
     let safe_to_stop = async {
@@ -130,8 +132,9 @@ pub async fn run(
             biased;
             () = safe_to_stop => health.set_not_ready("stopping"),
             why = node.failed() => return why,
-            () = leader::run(controller.clone(), health.clone()) => return "a proposal has panicked".to_owned(),
-            _ = async { tokio::join!(peers::reconcile_membership(node), controller.settings.clone().watch()) } => {}
+            () = tasks::endless("leader", leader::run(controller.clone(), health.clone())) => {}
+            () = tasks::endless("raft-membership", peers::reconcile_membership(node)) => {}
+            () = tasks::endless("settings-files", controller.settings.clone().watch()) => {}
         }
         close.trigger();
         pending().await
@@ -145,7 +148,7 @@ pub async fn run(
         close.receiver(),
     );
     let ended = tokio::select! {
-        () = serving => Ok(()),
+        () = tasks::until("client-port", close.triggered(), serving) => Ok(()),
         result = probes => result.map_err(RunError::Http),
         result = admin => result.map_err(RunError::Http),
         why = background => Err(RunError::Raft(why)),

@@ -34,9 +34,9 @@ mod websocket;
 
 use std::sync::Arc;
 
+use daemon::tasks::Tasks;
 use frontend::budget::Budget;
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
 
 use crate::Config;
 use crate::state::Gateway;
@@ -84,10 +84,10 @@ impl Shared {
 }
 
 /// Starts the tasks that all MQTT connections need. Dropping the result stops them.
-pub fn start(gateway: &Arc<Gateway>) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
-    tasks.spawn(home::run_writer(gateway.clone()));
-    tasks.spawn(lease::run(gateway.clone()));
-    tasks.spawn(reader::run_all(gateway.clone()));
+pub fn start(gateway: &Arc<Gateway>) -> Tasks {
+    let mut tasks = Tasks::default();
+    tasks.spawn("mqtt-writer", home::run_writer(gateway.clone()));
+    tasks.spawn("mqtt-lease", lease::run(gateway.clone()));
+    tasks.spawn("mqtt-readers", reader::run_all(gateway.clone()));
     tasks
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use daemon::tasks;
 use daemon::tls::{Kind, Socket};
 use frontend::accept::accept_until;
 use frontend::origin::Origin;
@@ -34,7 +35,8 @@ async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: 
     let admit = |tcp, slot| handle_connection(tcp, slot, gateway.clone(), protocol, requires_tls);
     let (rejected, drain) =
         (&gateway.counters(protocol).rejected_connections, gateway.config.shutdown_timeout);
-    accept_until(socket, &gateway.connections, rejected, &gateway.stopping, drain, admit).await;
+    let accept = accept_until(socket, &gateway.connections, rejected, &gateway.stopping, drain, admit);
+    tasks::until("listener", gateway.stopping.triggered(), accept).await;
 }
 
 async fn handle_connection(

@@ -9,12 +9,12 @@ use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tasks::{Tasks, endless, named};
 use daemon::tls::{self, Port};
 use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
 use tokio::net::TcpListener;
-use tokio::task::JoinSet;
 use tracing::info;
 
 use crate::config::Config;
@@ -96,17 +96,17 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let requests = metrics::register(&metrics, &server, &stats);
 
     // The tasks are aborted when this function returns and drops the set.
-    let mut tasks = JoinSet::new();
-    tasks.spawn(scan(server.clone()));
+    let mut tasks = Tasks::default();
+    tasks.spawn("broker-scan", scan(server.clone()));
     if server.settings().require_brokers {
-        tasks.spawn(disconnect_clients_without_brokers(server.clone()));
+        tasks.spawn("standby", disconnect_clients_without_brokers(server.clone()));
     }
-    tasks.spawn(notify::run(changes, server.tls.connector(), server.access.signer()));
-    tasks.spawn(server.access.clone().watch());
+    tasks.spawn("notifications", notify::run(changes, server.tls.connector(), server.access.signer()));
+    tasks.spawn("access-files", server.access.clone().watch());
     health.set_started();
-    tasks.spawn(health.clone().run_heartbeat(shutdown.clone()));
+    tasks.spawn_until("liveness", shutdown.triggered(), health.clone().run_heartbeat(shutdown.clone()));
 
-    let mut servers = JoinSet::new();
+    let mut servers = Tasks::default();
     let mut serve = |listener: Option<String>, socket: TcpListener| {
         if let Ok(addr) = socket.local_addr() {
             info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listening");
@@ -115,14 +115,15 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         let router = Router { server: server.clone(), metrics: requests.clone(), listener };
         let service = Arc::new(HandlerService(Arc::new(router)));
         // The limits apply to all ports together.
-        servers.spawn(remoting::serve_tls(
+        let accept = remoting::serve_tls(
             socket,
             acceptor,
             service,
             limits.clone(),
             stats.clone(),
             shutdown.receiver(),
-        ));
+        );
+        servers.spawn_until("client-port", shutdown.triggered(), accept);
     };
     serve(None, listeners.remoting);
     for (listener, socket) in listeners.additional {
@@ -149,9 +150,9 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         std::future::pending::<()>().await
     };
     tokio::select! {
-        () = async { while servers.join_next().await.is_some() {} } => {}
-        result = http => return result.map_err(RunError::Http),
-        () = readiness => {}
+        () = servers.join() => {}
+        result = named("http-port", http) => return result.map_err(RunError::Http),
+        () = endless("readiness", readiness) => {}
     }
     info!("name server stopped");
     Ok(())

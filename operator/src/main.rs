@@ -8,6 +8,8 @@ use clap::{Parser, Subcommand};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::startup::Startup;
+use daemon::tasks::Tasks;
 use operator::metrics::Counters;
 use operator::run::{OperatorContext, run};
 use operator::settings::RunArguments;
@@ -41,34 +43,31 @@ fn main() -> anyhow::Result<()> {
             arguments.validate().map_err(anyhow::Error::msg)?;
             // `kube_client` logs every failed request as an error, hundreds during an API server outage. The callers
             // log them instead.
-            let level = format!("kube_client=off,{}", arguments.log_level);
-            daemon::logs::init(arguments.log_format.into(), &level)?;
-            daemon::open_files::raise_limit();
-
-            let provider = rustls::crypto::ring::default_provider();
-            provider.install_default().map_err(|_| anyhow::anyhow!("TLS was set up twice"))?;
-            let runtime =
-                tokio::runtime::Builder::new_multi_thread().worker_threads(THREADS).enable_all().build();
-            runtime.context("start the runtime")?.block_on(run_operator(*arguments))
+            let log_level = format!("kube_client=off,{}", arguments.log_level);
+            let startup =
+                Startup { log_format: arguments.log_format.into(), log_level, worker_threads: Some(THREADS) };
+            startup.run(async |shutdown| run_operator(*arguments, shutdown).await)
         }
     }
 }
 
-async fn run_operator(arguments: RunArguments) -> anyhow::Result<()> {
-    let shutdown = Shutdown::on_signals().context("install signal handlers")?;
+async fn run_operator(arguments: RunArguments, shutdown: Shutdown) -> anyhow::Result<()> {
+    daemon::open_files::raise_limit();
+    let provider = rustls::crypto::ring::default_provider();
+    provider.install_default().map_err(|_| anyhow::anyhow!("TLS was set up twice"))?;
+
     let health = Health::new();
     let metrics = Metrics::new();
     let counters = Counters::default();
 
+    let mut tasks = Tasks::default();
     for address in [arguments.metrics_address, arguments.health_address] {
         let listener =
             daemon::addresses::listen(address).await.with_context(|| format!("listen on {address}"))?;
         let serve = daemon::http::serve(listener, health.clone(), metrics.clone());
-        let shutdown = shutdown.clone();
-        tokio::spawn(async move {
+        tasks.spawn("http-port", async move {
             if let Err(error) = serve.await {
                 tracing::error!("serve {address}: {error}");
-                shutdown.trigger();
             }
         });
     }

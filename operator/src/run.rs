@@ -7,6 +7,7 @@ use std::time::Duration;
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tasks::{Tasks, named};
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
 use parking_lot::Mutex;
@@ -14,7 +15,6 @@ use planner::object::Kind;
 use planner::observed::OperatorSettings;
 use rand::Rng;
 use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
 
 use crate::apply::Executor;
 use crate::caches::Caches;
@@ -59,7 +59,8 @@ pub async fn run(
     let OperatorContext { client, members, health, metrics, counters } = context;
     counters.register(&metrics);
     health.set_started();
-    tokio::spawn(health.clone().run_heartbeat(shutdown.clone()));
+    let mut tasks = Tasks::default();
+    tasks.spawn_until("liveness", shutdown.triggered(), health.clone().run_heartbeat(shutdown.clone()));
     let first = arguments.watch_namespaces.first().map(String::as_str);
     let has = |kinds| has_kinds(&client, kinds, first, &health, &shutdown);
     let Some(monitoring) = has(&api::MONITORS).await else { return Ok(()) };
@@ -127,12 +128,13 @@ pub async fn run(
                 () = shutdown.wait() => return,
                 () = leadership.elected() => {}
             }
-            let mut workers = JoinSet::new();
+            let mut workers = Tasks::default();
             for _ in 0..WORKERS {
-                workers.spawn(worker(reconciler.clone(), queue.clone(), shutdown.clone()));
+                let work = worker(reconciler.clone(), queue.clone(), shutdown.clone());
+                workers.spawn_until("reconcile", shutdown.triggered(), work);
             }
-            workers.spawn(documents.run(listed, shutdown));
-            while workers.join_next().await.is_some() {}
+            workers.spawn_until("documents", shutdown.triggered(), documents.run(listed, shutdown));
+            workers.join().await;
         }
     };
     let leases: Api<Lease> = Api::namespaced(client, &arguments.pod_namespace);
@@ -144,7 +146,7 @@ pub async fn run(
     };
     let identity = format!("{}_{suffix:016x}", arguments.pod_name);
     let candidate = Candidate { lease: arguments.lease_name, identity, times };
-    leader::run(leases, candidate, sender, work).await
+    named("leader-election", leader::run(leases, candidate, sender, work)).await
 }
 
 /// Reconciles queued clusters one at a time. A reconcile in progress is completed before shutdown.

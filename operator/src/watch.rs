@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use daemon::signals::Shutdown;
+use daemon::tasks;
 use futures::StreamExt;
 use kube::api::{ApiResource, DynamicObject};
 use kube::runtime::watcher::{self, Event};
@@ -198,7 +199,7 @@ impl Watches<'_> {
         let shutdown = self.shutdown.clone();
         tokio::spawn(async move {
             tokio::select! {
-                () = watch.run(api) => {}
+                () = tasks::endless("watch", watch.run(api)) => {}
                 () = shutdown.wait() => {}
             }
         });

@@ -12,6 +12,7 @@ use archive::host::{Log, Replica};
 use archive::state::Ownership;
 use archive::{Error, Journal, Location, Result, State, compare, stranded};
 use daemon::health::Health;
+use daemon::tasks;
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole};
 use store::Epoch;
 use tokio::net::TcpListener;
@@ -74,7 +75,8 @@ pub async fn follow(
     stop: impl Future,
 ) -> bool {
     let mut task = JoinSet::new();
-    task.spawn_on(Standby::new(broker.clone(), health.clone()).run(), broker.archive.runtime());
+    let standby = Standby::new(broker.clone(), health.clone());
+    task.spawn_on(tasks::named("archive-standby", standby.run()), broker.archive.runtime());
     let reject = async {
         loop {
             let accept = |context: &mut std::task::Context<'_>| {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use archive::{Group, State};
+use daemon::tasks::named;
 use parking_lot::Mutex;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::bodies::topic_restore::{RESTORING, RestoreState, TopicRestore};
@@ -144,7 +145,7 @@ pub async fn run(broker: Arc<Broker>) {
         restores.wake.notified().await;
         while tasks.try_join_next().is_some() {}
         for job in std::mem::take(&mut *restores.queued.lock()) {
-            tasks.spawn_on(job.run(broker.clone()), broker.archive.runtime());
+            tasks.spawn_on(named("topic-restore", job.run(broker.clone())), broker.archive.runtime());
         }
     }
 }

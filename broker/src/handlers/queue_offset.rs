@@ -29,6 +29,8 @@ pub fn min(broker: &Broker, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseE
 
 /// Returns the first offset stored at a time or later; with `UPPER` the last one stored then or earlier.
 pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, ResponseError> {
+    daemon::tasks::injection_point("offset-search");
+
     let upper = r.boundary_type.as_deref().is_some_and(|b| b.eq_ignore_ascii_case("UPPER"));
     let offset = match find(broker, &r.topic, r.queue_id) {
         None => 0,

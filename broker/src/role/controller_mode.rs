@@ -17,10 +17,10 @@ mod retirement;
 use std::io;
 use std::sync::Arc;
 
+use daemon::tasks::Tasks;
 use replication::epochs::History;
 use store::Store;
 use store::retention::Keep;
-use tokio::task::JoinSet;
 
 pub use failover::{Failover, ReplicaState, Route};
 pub use retirement::retire;
@@ -48,11 +48,11 @@ pub fn prepare(broker: &Broker) -> io::Result<()> {
 }
 
 /// Starts the tasks that communicate with the controllers. They stop when the returned set is dropped.
-pub fn start(broker: &Arc<Broker>) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
+pub fn start(broker: &Arc<Broker>) -> Tasks {
+    let mut tasks = Tasks::default();
     if let Some(failover) = &broker.failover {
-        tasks.spawn(report::run(broker.clone(), failover.clone()));
-        tasks.spawn(monitor::run(broker.clone(), failover.clone()));
+        tasks.spawn("controller-reports", report::run(broker.clone(), failover.clone()));
+        tasks.spawn("replica-monitor", monitor::run(broker.clone(), failover.clone()));
     }
     tasks
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::addresses;
+use daemon::tasks::{self, Tasks, signalled};
 use daemon::tls::Port;
 use replication::Master;
 use store::RoleGeneration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
@@ -68,6 +68,7 @@ pub async fn run(
                 archive::serving::watch(&broker, end_of_archive).await
             }
         };
+        let archive = tasks::until("archive", signalled(&end.subscribe()), archive);
         let (next, (), ()) = tokio::join!(until_next, role, archive);
         if let Role::Master(_) = broker.role.current() {
             let members = broker.live.load().required_acks();
@@ -140,19 +141,19 @@ async fn run_role(
                 Some(port) => {
                     let master = broker.clone();
                     let admits = move |from| crate::connection::auth::admit_slave(&master, from);
-                    replication
-                        .clone()
-                        .serve_with(port.clone(), broker.tls.acceptor(Port::Members), admits, ended)
-                        .await
+                    let acceptor = broker.tls.acceptor(Port::Members);
+                    let serve = replication.clone().serve_with(port.clone(), acceptor, admits, ended.clone());
+                    tasks::until("replication-port", signalled(&ended), serve).await;
                 }
                 None => reject_slaves(None, ended).await,
             }
-            for scheduler in schedulers.into_iter().flatten() {
-                let _ = scheduler.await;
+            if let Some(mut schedulers) = schedulers {
+                schedulers.join().await;
             }
         }
         (Role::Slave(link), port) => {
-            tokio::join!(slave::run(broker, link, ended.clone()), reject_slaves(port, ended));
+            let replicate = tasks::until("slave", signalled(&ended), slave::run(broker, link, ended.clone()));
+            tokio::join!(replicate, reject_slaves(port, ended));
         }
         (_, port) => reject_slaves(port, ended).await,
     }
@@ -164,20 +165,36 @@ fn spawn_schedulers(
     broker: &Arc<Broker>,
     generation: RoleGeneration,
     ended: &watch::Receiver<bool>,
-) -> [JoinHandle<()>; 4] {
+) -> Tasks {
+    let mut schedulers = Tasks::default();
+    // A scheduler may return as soon as the master steps down, which is before `ended` becomes true.
+    let stepped_down = || {
+        let broker = broker.clone();
+        let has_ended = signalled(ended);
+        move || !broker.is_master_in(generation) || has_ended()
+    };
+
     let b = broker.clone();
     let end = ended.clone();
-    let delays = tokio::spawn(async move { delays::run(&b, &b.delays, generation, end).await });
+    let delays = async move { delays::run(&b, &b.delays, generation, end).await };
+    schedulers.spawn_until("delayed-messages", stepped_down(), delays);
+
     let b = broker.clone();
     let end = ended.clone();
-    let timers = tokio::spawn(async move { timer::deliver(&b, &b.timers, generation, end).await });
+    let timers = async move { timer::deliver(&b, &b.timers, generation, end).await };
+    schedulers.spawn_until("timer-messages", stepped_down(), timers);
+
     let b = broker.clone();
     let end = ended.clone();
-    let checks = tokio::spawn(async move { checks::run(&b.transaction_context(), generation, end).await });
+    let checks = async move { checks::run(&b.transaction_context(), generation, end).await };
+    schedulers.spawn_until("transaction-checks", stepped_down(), checks);
+
     let b = broker.clone();
     let end = ended.clone();
-    let pops = tokio::spawn(async move { pop::maintenance::run(&b.pop_context(), end).await });
-    [delays, timers, checks, pops]
+    let pops = async move { pop::maintenance::run(&b.pop_context(), end).await };
+    schedulers.spawn_until("pop-maintenance", stepped_down(), pops);
+
+    schedulers
 }
 
 /// Accepts and immediately closes replication connections, so that slaves look for their master elsewhere without

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon::tasks;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
 use manifest::documents::Documents;
 use manifest::versions::{CURRENT, is_later};
@@ -87,8 +88,14 @@ impl Cluster {
         let (declared, (done, applied)) = (watch::Sender::new(runner.declared()), watch::channel(false));
         let documents_task =
             DocumentReconciler::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
-        let documents_task = tokio::spawn(documents_task.run(declared.subscribe(), done));
-        let reconcile_task = tokio::spawn(reconcile_loop(runner, commands_rx, calls_rx, declared, publish));
+        let stopped = || {
+            let commands = commands.subscribe();
+            move || commands.has_changed().is_err() || commands.borrow().stop
+        };
+        let apply_documents = documents_task.run(declared.subscribe(), done);
+        let documents_task = tokio::spawn(tasks::until("documents", stopped(), apply_documents));
+        let reconcile = reconcile_loop(runner, commands_rx, calls_rx, declared, publish);
+        let reconcile_task = tokio::spawn(tasks::until("reconcile", stopped(), reconcile));
         Ok(Cluster {
             states,
             addresses,

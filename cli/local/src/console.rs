@@ -13,6 +13,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::Context;
+use daemon::tasks;
 use planner::access::CONSOLE_TLS;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -68,7 +69,10 @@ impl Console {
         let (port, key) = (socket.local_addr()?.port(), state_file::generate_token());
         let (args, args_rx) = watch::channel(args(model, layout));
         let activator = Activator { socket, gantry_bin, dir: console_dir(model, layout), key: key.clone() };
-        Ok(Console { port, key, args, task: tokio::spawn(activator.run(args_rx, listener)) })
+        let watched = args.subscribe();
+        let is_closed = move || watched.has_changed().is_err();
+        let task = tokio::spawn(tasks::until("console", is_closed, activator.run(args_rx, listener)));
+        Ok(Console { port, key, args, task })
     }
 
     /// Restarts the process if an edit has changed its arguments.

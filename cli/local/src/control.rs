@@ -9,6 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use daemon::tasks;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -108,7 +109,7 @@ impl Socket {
             )
         })?;
         let (latest, published) = watch::channel(Value::Null);
-        let server = tokio::spawn(async move {
+        let server = tokio::spawn(tasks::endless("control-socket", async move {
             let mut connections = JoinSet::new();
             loop {
                 while connections.try_join_next().is_some() {}
@@ -118,13 +119,13 @@ impl Socket {
                 match listener.accept().await {
                     // On failure, the command sees its connection close.
                     Ok((stream, _)) => {
-                        connections
-                            .spawn(timeout(REQUEST_TIMEOUT, serve(stream, calls.clone(), published.clone())));
+                        let request = serve(stream, calls.clone(), published.clone());
+                        connections.spawn(tasks::contain(timeout(REQUEST_TIMEOUT, request)));
                     }
                     Err(_) => sleep(ACCEPT_BACKOFF).await,
                 }
             }
-        });
+        }));
         Ok(Socket { path, server, latest })
     }
 

@@ -83,6 +83,7 @@ enum LoginAs {
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
+    let _supervision = daemon::tasks::supervise();
     if let Some(name) = &arguments.name
         && let target::Target::Kubernetes { kube_options, .. } =
             target::resolve(&arguments.target, Some(name))?

@@ -125,6 +125,7 @@ async fn run_cluster(
     mut options: LocalOptions,
     arguments: &Arguments,
 ) -> anyhow::Result<()> {
+    let _supervision = daemon::tasks::supervise();
     let mut stop = Stop::on_signals().context("listen for signals")?;
     options.exposure = arguments.addresses.exposure().await;
     let persistent = options.data.is_some();

@@ -54,6 +54,8 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote<NodeId>) -> StorageResult<()> {
+        daemon::tasks::injection_point("raft-core");
+
         let vote = *vote;
         self.0
             .write(move |write| put(write, "vote", &vote))

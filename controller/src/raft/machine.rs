@@ -87,6 +87,8 @@ impl RaftStateMachine<Types> for Machine {
     where
         I: IntoIterator<Item = Entry<Types>> + Send,
     {
+        daemon::tasks::injection_point("raft-state-machine");
+
         let AppliedState { meta, state } = &mut self.applied;
         let apply = |entry: Entry<Types>| {
             meta.last_log_id = Some(entry.log_id);

@@ -7,9 +7,11 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use daemon::tasks;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use remoting::containment::contain;
 use remoting::port_limit::{Permit, PortLimit};
 use remoting::shares::Shares;
 use tokio::net::{TcpListener, TcpStream};
@@ -68,8 +70,8 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) {
     });
     let serve = async {
         tokio::select! {
-            () = accept(&console, listener) => {}
-            () = tick(&console) => {}
+            () = tasks::endless("client-port", accept(&console, listener)) => {}
+            () = tasks::endless("sessions", tick(&console)) => {}
             () = shutdown.wait() => {}
         }
         if timeout(SHUTDOWN_TIMEOUT, console.change_lock.lock()).await.is_err() {
@@ -88,12 +90,12 @@ async fn accept(console: &Rc<Console>, listener: TcpListener) {
         };
         let permit = limit.admit(peer.ip()).await;
         let console = console.clone();
-        spawn_local(async move {
+        spawn_local(contain(async move {
             tokio::select! {
                 () = serve(&console, stream, peer.ip(), &permit) => {}
                 () = permit.evicted() => {}
             }
-        });
+        }));
     }
 }
 

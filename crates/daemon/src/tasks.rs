@@ -5,6 +5,7 @@
 
 mod panics;
 
+pub use remoting::containment::contain;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 

@@ -9,10 +9,10 @@ use daemon::addresses::BindError;
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tasks::{self, Tasks};
 use daemon::tls::Tls;
 use remoting::{ClientOptions, OnRequest};
 use tokio::net::TcpListener;
-use tokio::task::JoinSet;
 
 use crate::cluster::Cluster;
 use crate::cluster::cache::CacheConfig;
@@ -45,7 +45,7 @@ pub struct Process {
     pub tls: Tls,
     access: Arc<Access>,
     /// Background tasks. They are aborted when [`Process::run`] returns.
-    pub tasks: JoinSet<()>,
+    pub tasks: Tasks,
     log_state: fn(&str),
     shutdown_delay: Duration,
 }
@@ -68,7 +68,7 @@ impl Process {
             metrics,
             tls,
             access,
-            tasks: JoinSet::new(),
+            tasks: Tasks::default(),
             log_state,
             shutdown_delay: config.shutdown_delay,
         })
@@ -101,11 +101,16 @@ impl Process {
         serve: impl Future<Output = ()>,
     ) -> Result<(), RunError> {
         let health = Health::new();
-        self.tasks.spawn(self.access.watch());
-        self.tasks.spawn(cluster.clone().watch());
-        self.tasks.spawn(health.clone().run_heartbeat(stopping.clone()));
+        self.tasks.spawn("access-files", self.access.watch());
+        self.tasks.spawn("routes", cluster.clone().watch());
+        self.tasks.spawn_until(
+            "liveness",
+            stopping.triggered(),
+            health.clone().run_heartbeat(stopping.clone()),
+        );
+        let serve = tasks::until("client-port", stopping.triggered(), serve);
         let readiness = readiness(self.log_state, cluster, health.clone(), shutdown);
-        self.tasks.spawn(async move {
+        self.tasks.spawn_until("readiness", stopping.triggered(), async move {
             readiness.await;
             tokio::time::sleep(self.shutdown_delay).await;
             stopping.trigger();
@@ -120,7 +125,7 @@ impl Process {
         };
         tokio::select! {
             () = serve => {}
-            failed = http => return failed.map_err(RunError::Http),
+            failed = tasks::named("http-port", http) => return failed.map_err(RunError::Http),
         }
         (self.log_state)("stopped");
         Ok(())

@@ -2,7 +2,7 @@
 //! scrubbing. They are off the hot path, and hold only a weak reference to the store while they wait.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, LazyLock, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -124,7 +124,12 @@ impl Threads {
         ] {
             let threads = store.threads.clone();
             let store = Arc::downgrade(store);
-            handles.push(std::thread::Builder::new().name(name.into()).spawn(move || run(&threads, &store))?);
+            let supervised = move || {
+                injection_point(name);
+                run(&threads, &store);
+                assert!(threads.may_return(&store), "it returned before it was told to stop");
+            };
+            handles.push(std::thread::Builder::new().name(name.into()).spawn(supervised)?);
         }
         Ok(())
     }
@@ -151,6 +156,13 @@ impl Threads {
                 tracing::error!("a thread of the store panicked");
             }
         }
+    }
+
+    /// Returns whether the store is closing, was dropped or has failed.
+    fn may_return(&self, store: &Weak<Store>) -> bool {
+        // `signal_stop` sets this flag first.
+        let is_closing = self.flush.lock().stop;
+        is_closing || store.upgrade().is_none_or(|store| store.is_stopped())
     }
 
     /// Waits for a flush request, or until the flush interval since `last` has passed.
@@ -198,6 +210,14 @@ impl Threads {
         }
         *work
     }
+}
+
+/// Panics in a debug build whose environment has `INJECT_FAULT=panic:NAME`. Does nothing in other builds. It matches
+/// `daemon::tasks::injection_point`, on which the store cannot depend.
+#[inline]
+pub(crate) fn injection_point(name: &str) {
+    static FAULT: LazyLock<String> = LazyLock::new(|| std::env::var("INJECT_FAULT").unwrap_or_default());
+    debug_assert!(FAULT.strip_prefix("panic:") != Some(name), "injected into {name}");
 }
 
 fn run_scrub(threads: &Threads, store: &Weak<Store>) {

@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon::tasks::Tasks;
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
@@ -14,7 +15,7 @@ use protocol::binary::Binary;
 use protocol::codes::RequestCode;
 use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult};
 use tokio::sync::Notify;
-use tokio::task::{JoinSet, yield_now};
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::home;
@@ -47,7 +48,8 @@ struct Reader {
 
 /// Runs the readers of all broker groups, including those added later, until the gateway has stopped.
 pub async fn run_all(gateway: Arc<Gateway>) {
-    let (mut changes, mut readers) = (gateway.cluster.changes.subscribe(), JoinSet::new());
+    let mut changes = gateway.cluster.changes.subscribe();
+    let mut readers = Tasks::default();
     loop {
         for (name, _) in gateway.cluster.masters() {
             let Some((group, changed)) = gateway.mqtt.hub.lock().add_group(&name) else { continue };
@@ -58,9 +60,9 @@ pub async fn run_all(gateway: Arc<Gateway>) {
                 changed,
                 taken: Mutex::default(),
             });
-            readers.spawn(reader.clone().run_live());
-            readers.spawn(reader.clone().catch_up(Priority::Oldest));
-            readers.spawn(reader.catch_up(Priority::Newest));
+            readers.spawn("mqtt-live-reader", reader.clone().run_live());
+            readers.spawn("mqtt-catch-up", reader.clone().catch_up(Priority::Oldest));
+            readers.spawn("mqtt-catch-up", reader.catch_up(Priority::Newest));
         }
         if changes.changed().await.is_err() {
             return;

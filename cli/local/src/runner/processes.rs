@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use daemon::tasks;
 use tokio::sync::watch;
 
 use super::{Runner, Running};
@@ -73,7 +74,7 @@ impl Runner {
             ran_before: !self.ran.insert(name.clone()),
         };
         self.supervisors.spawn(async move {
-            supervisor.run().await;
+            tasks::named("supervisor", supervisor.run()).await;
             name
         });
         self.running.insert(placement.name.clone(), Running { placement, stop, ended: false });

@@ -182,7 +182,8 @@ pub(crate) struct Tail {
     pub unconfirmed: Option<Unconfirmed>,
 }
 
-/// Aborts the process on a panic, because a partly updated tail is not safe to use.
+/// Aborts the process on a panic, because a partly updated tail is not safe to use. A server's panic hook exits first if
+/// the panic comes from this crate. This guard also covers the code that an append calls, and programs without the hook.
 pub(super) struct AbortOnPanic;
 
 impl Drop for AbortOnPanic {
@@ -221,6 +222,8 @@ impl Store {
     }
 
     fn append_at(&self, tail: &mut Tail, batch: &mut Batch, now_ms: i64) -> Result<u64, AppendError> {
+        crate::threads::injection_point("store-append");
+
         // Check under the lock: records appended after `close` has taken it would never be flushed.
         self.check_writable(tail, || batch.frees_space)?;
         if batch.role_generation != self.role_generation() {
