@@ -4,6 +4,8 @@
 //! handlers get the broker. A subsystem takes the lowest layer that it needs, so it cannot reach other subsystems and
 //! its tests need no broker.
 
+pub mod cascade;
+
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::Arc;

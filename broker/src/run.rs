@@ -25,12 +25,11 @@ use crate::broker::Broker;
 use crate::connection::session::BrokerService;
 use crate::lifecycle::identity::{Identity, IdentityError};
 use crate::lifecycle::{Member, Persistence};
-use crate::role::{self, Role, controller_mode};
+use crate::role::{self, Role, controller_mode, reconcile};
 use crate::settings::config::Config;
 use crate::settings::live_file::BaseConfig;
 use crate::settings::live_watch::LiveWatch;
 use crate::tables::persist::LoadError;
-use crate::tables::reconcile;
 use crate::{disk_health, metadata, metrics, name_servers, repair, schedule};
 
 /// Interval for expiring inactive clients and sampling rates.

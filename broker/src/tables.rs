@@ -3,10 +3,9 @@
 //! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`users`]; [`limits`] bounds the first three
 //! - In memory only: [`clients`], [`locks`], [`requesters`], and pending offset [`resets`]
 //!
-//! [`catalog`] and [`cascade`] change them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
+//! [`catalog`] changes them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
 
 pub mod budget;
-pub mod cascade;
 pub mod catalog;
 pub mod clients;
 pub mod groups;
@@ -14,7 +13,6 @@ pub mod limits;
 pub mod locks;
 pub mod offsets;
 pub mod persist;
-pub mod reconcile;
 pub mod requesters;
 pub mod resets;
 pub mod share;

@@ -313,7 +313,7 @@ fn the_default_topic_stays_read_only_when_its_configuration_is_lost() {
     let perm = || home.broker.topics.get("MQTT").map(|topic| topic.perm);
     assert_eq!(perm(), Some(4));
     home.broker.topics.remove("MQTT", now_ms(), || Ok(())).unwrap();
-    crate::tables::reconcile::reconcile_with_log(&home.broker).unwrap();
+    crate::role::reconcile::reconcile_with_log(&home.broker).unwrap();
     assert_eq!(perm(), Some(4));
 }
 

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
 use super::controller_mode::promotion;
+use super::reconcile;
 use super::slave;
 use super::state::{Role, RoleRequest, TargetRole};
 use crate::archive::{self, handover};
@@ -26,7 +27,6 @@ use crate::metadata::apply;
 use crate::pop;
 use crate::schedule::delays;
 use crate::settings::live::FlushMode;
-use crate::tables::reconcile;
 use crate::timer;
 use crate::transactions::checks;
 

@@ -1,5 +1,5 @@
 //! Topics, groups and consumer offsets, and the changes to them that are persisted and replicated to slaves. Deletions
-//! and offset resets also affect POP and lite topics, so they are in [`super::cascade`].
+//! and offset resets also affect POP and lite topics, so they are in [`crate::broker::cascade`].
 
 use std::io;
 use std::ops::Deref;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::Broker;
+use broker::broker::cascade::DeleteOffsets;
 use broker::clock::now_ms;
 use broker::handlers::admin::offsets::consume_stats;
-use broker::tables::cascade::DeleteOffsets;
 use daemon::metrics::{Metrics, Sample};
 use protocol::codes::RequestCode;
 use protocol::message::NewRecord;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use broker::broker::cascade::DeleteOffsets;
 use broker::clock::now_ms;
 use broker::lite::expiry::{expire, measure};
 use broker::role::TargetRole;
-use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;

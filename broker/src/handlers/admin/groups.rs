@@ -11,10 +11,10 @@ use protocol::requests::{DeleteSubscriptionGroup, GetPage, GetPageReply, GroupNa
 
 use super::{attributes, pages};
 use crate::broker::Broker;
+use crate::broker::cascade::DeleteOffsets;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
 use crate::metadata::MAX_CONFIG;
-use crate::tables::cascade::DeleteOffsets;
 use crate::tables::groups::check_name;
 use crate::tables::limits;
 use crate::tables::topics::MAX_QUEUES;

@@ -1,9 +1,9 @@
 //! Tests POP retries, limits, filters, checkpoints and admin statistics.
 
+use broker::broker::cascade::DeleteOffsets;
 use broker::handlers::admin::offsets::consume_stats;
 use broker::pop::pop_message::PopRequest;
 use broker::pop::{ack, group_start, modes};
-use broker::tables::cascade::DeleteOffsets;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;

@@ -1,4 +1,4 @@
-//! Changes of the [catalog](super::catalog) that cascade to the state of POP and lite topics: deletions and offset
+//! Changes of the [catalog](crate::tables::catalog) that cascade to the state of POP and lite topics: deletions and offset
 //! resets.
 
 use std::io;
