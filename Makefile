@@ -67,45 +67,21 @@ e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_K
 	cargo test --workspace --test e2e
 
 timed: ## the tests with upper bounds on time, one at a time; needs a quiet machine
-	@tests/setup test
+	@tests/setup compat
 	cargo build --release --package gateway --package broker
-	TIMED=1 FAILOVER_TOPICS=50000 FAILOVER_GROUPS=100000 \
+	TIMED=1 \
 	  GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
 	  GANTRY_BROKER=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-broker \
 	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
-sim: ## the simulations of failover and of the archive with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one
-	SIM_SEEDS=$${SIM_SEEDS:-20000} cargo test --workspace --test sim nothing_acknowledged -- --nocapture
-	SIM_SEEDS=$${SIM_SEEDS:-10000} cargo test --workspace --test simulation nothing_acknowledged -- --nocapture
+sim: ## the simulations of failover and of the archive with many new seeds; SEED=N for the first one
+	@PART=simulations tests/chaos $(ARGS)
 
-fuzz: ## ten minutes of every decoder
-	FUZZ_SECONDS=600 cargo test --workspace --test fuzz -- --nocapture
+fuzz: ## every decoder with many new inputs; SEED=N repeats a run
+	@PART=fuzz tests/chaos $(ARGS)
 
-CHAOS = $(NEXTEST) --profile chaos --run-ignored all --filterset
-chaos: ## the fault tests and the models with many more faults and seeds, then the kills of e2e on release images; takes hours
-	@tests/setup test
-	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
-	  $(CHAOS) 'binary(system) & test(/^(wire|crash|replication|scheduled)::/)'
-	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
-	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 $(CHAOS) 'binary(system) & test(/^failover::/) - test(/::upgrade::/)'
-	ARCHIVE_KILLS=50 ARCHIVE_RESTORES=20 ARCHIVE_ROUND_TRIPS=20 ARCHIVE_OUTAGE_SECONDS=600 $(CHAOS) 'binary(system) & test(/^archive::/)'
-	FLOOD_ROUNDS=50 $(CHAOS) 'binary(system) & test(/^tenants::flood::/)'
-	STORAGE_FAULTS=150 $(CHAOS) 'binary(system) & test(/^failover::storage::/)'
-	UPGRADE_FROM=$$(tests/released/build 1941b8b) $(CHAOS) 'binary(system) & test(/^failover::upgrade::/)'
-	FEATURES_SEEDS=10000 LOST_MASTERS=20 POP_SEEDS=3000 $(CHAOS) 'binary_id(broker::it) & test(/^(features|lost_master|pop)::/)'
-	tests/compat/build reference-server-4.9
-	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 $(CHAOS) 'binary(system) & test(/^migrate::/)'
-	tests/compat/grpc/check gantry
-	tests/compat/grpc/check balanced
-	tests/compat/grpc/check liveness defaults
-	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
-	MQTT_KILLS=50 MQTT_RATE=60 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::(faults|ledger)::/)'
-	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|randomized)::/)'
-	SIM_SEEDS=10000 $(CHAOS) 'binary_id(archive::simulation) & test(/^nothing_acknowledged/)'
-	MODEL_SEEDS=2000 FIELDS=all $(CHAOS) 'binary_id(planner::it) & test(/^(model|fields)::/)'
-	@tests/setup images
-	E2E=admission,production,upgrade E2E_IDLE_SECONDS=300 $(MAKE) --no-print-directory e2e
-	E2E=kills,migrate E2E_ROUNDS=6 E2E_IMAGES=release $(MAKE) --no-print-directory e2e
+chaos: ## the fault tests, simulations, models and fuzz targets with a new seed, then long e2e runs; takes hours; SEED=N, PART=NAME, ONLY=FILTER
+	@tests/chaos $(ARGS)
 
 registry: ## make deploy and the steps of a release, against local registries and a real Kubernetes
 	@tests/kube/kube can

@@ -18,7 +18,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [e2e, chaos, timed, registry]
+        target:
+          - e2e
+          - timed
+          - registry
+          # The whole campaign exceeds the time limit of a job. Each part draws its own seed and prints it.
+          - chaos PART=simulations
+          - chaos PART=models
+          - chaos PART=fuzz
+          - chaos PART=failover
+          - chaos PART=system
+          - chaos PART=compat
+          - chaos PART=e2e
+          - chaos PART=e2e-release
     runs-on: ubuntu-latest
     timeout-minutes: 360
     # ci.yml explains these options.
