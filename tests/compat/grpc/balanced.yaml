@@ -1,4 +1,4 @@
-# Three masters and two proxies, for the checks through load balancers. balancers.sh appends the proxies' settings.
+# Three masters and two proxies, for the checks through load balancers. balancers.rs appends the proxies' settings.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata:

@@ -1,7 +1,7 @@
 """Checks with Apache's SDK for Python that a client's state does not depend on a load balancer's connections.
 
 usage: liveness.py INVISIBLE_SECONDS IDLE_SECONDS NAME:PORT:TLS_PORT...
-The times are the proxies' defaultInvisibleTimeMills and connectionIdleTimeoutMillis. `check liveness` runs this program.
+The times are the proxies' defaultInvisibleTimeMills and connectionIdleTimeoutMillis. tests/compat/grpc.rs runs this program.
 """
 
 import asyncio

@@ -40,7 +40,7 @@ pub struct OldCluster {
 impl OldCluster {
     /// Starts version `5.3` or `4.9` at an address of this host.
     pub fn start(version: &str, host: &str) -> OldCluster {
-        OldCluster::launch(("two-pairs", 4), version, host, "")
+        OldCluster::launch(("two-pairs", 4), version, host, &migration_settings(""))
     }
 
     /// Starts a single master of version 5.3 instead, with more settings: `key=value key=value`.
@@ -50,18 +50,19 @@ impl OldCluster {
 
     /// Starts a single master of version 5.3 at the given address of this host.
     pub fn single_at(host: &str, more: &str) -> OldCluster {
-        OldCluster::launch(("single-async", 1), "5.3", host, more)
+        OldCluster::launch(("single-async", 1), "5.3", host, &migration_settings(more))
     }
 
-    fn launch((profile, brokers): (&str, usize), version: &str, host: &str, more: &str) -> OldCluster {
+    /// As [`OldCluster::single`], without the settings for migration tests, such as short retry delays.
+    pub fn single_with_only(settings: &str) -> OldCluster {
+        OldCluster::launch(("single-async", 1), "5.3", "127.0.0.1", settings)
+    }
+
+    fn launch((profile, brokers): (&str, usize), version: &str, host: &str, settings: &str) -> OldCluster {
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let old = OldCluster { version: version.to_owned(), host: host.to_owned(), dir, slot: Slot::take() };
-        let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
         let mut up = old.script(&["up", profile]);
-        up.env("EXTRA", format!("{JAVA_SETTINGS} {shared} {more}"))
-            .env("SERVER", version)
-            .env("ADDRESS", host)
-            .env("SMALL", "1");
+        up.env("EXTRA", settings).env("SERVER", version).env("ADDRESS", host).env("SMALL", "1");
         up.env("NS_PORT", (9876 + old.slot.offset).to_string())
             .env("BROKER_PORT", (10911 + old.slot.offset).to_string());
         assert!(up.status().is_ok_and(|status| status.success()), "the Java cluster starts");
@@ -154,6 +155,11 @@ impl Drop for OldCluster {
     fn drop(&mut self) {
         let _ = self.script(&["down"]).status();
     }
+}
+
+fn migration_settings(more: &str) -> String {
+    let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
+    format!("{JAVA_SETTINGS} {shared} {more}")
 }
 
 fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {

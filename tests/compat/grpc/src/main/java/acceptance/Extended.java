@@ -128,7 +128,7 @@ final class Extended {
         eq(List.of("twice", "twice"), sink.texts(), "deliveries");
     }
 
-    /** For the cluster of `check secured`, where the user app may use the topic and the group Mine, and not the topic Other. */
+    /** For a cluster with access control, where the user app may use the topic and the group Mine, and not the topic Other. */
     static void signed(Env e) throws Exception {
         var settings = e.settings().enableSsl(true);
         var producers = Env.SDK.newProducerBuilder().setTopics("Mine");
