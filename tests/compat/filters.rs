@@ -4,12 +4,13 @@
 mod generator;
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, ChildStdout, Stdio};
+use std::process::{ChildStdin, ChildStdout, Stdio};
 
 use broker::filter::Program;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use tests::java;
+use tests::process::KillOnDrop;
 
 const SAVED_CASES: &str = include_str!("../../broker/src/filter/judged.tsv");
 
@@ -102,7 +103,7 @@ fn minimize(mut case: Case, mut predicate: impl FnMut(&Case) -> bool) -> Case {
 
 /// Runs `tests/compat/reference/src/main/java/Filters.java`, which prints one result line per input line.
 struct JavaOracle {
-    process: Child,
+    _process: KillOnDrop,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
 }
@@ -113,7 +114,7 @@ impl JavaOracle {
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("java starts");
         let input = process.stdin.take().expect("it is piped");
         let output = BufReader::new(process.stdout.take().expect("it is piped"));
-        JavaOracle { process, input, output }
+        JavaOracle { _process: KillOnDrop(process), input, output }
     }
 
     /// Returns Java's result for a case.
@@ -124,13 +125,5 @@ impl JavaOracle {
         let (result, echo) = response.trim_end_matches('\n').split_once('\t').expect("a result");
         assert_eq!(echo, case, "the Java process echoed a different case");
         result.into()
-    }
-}
-
-impl Drop for JavaOracle {
-    fn drop(&mut self) {
-        // It may be in the middle of a line when a test fails.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
-//!   [`process`] inspects them
+//!   [`process`] inspects them; [`filler`] fills their disks
 //! - Replication: [`group`] connects brokers, with or without controllers, through a [`relay`]; [`replica`] and [`logs`]
 //!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
@@ -18,6 +18,7 @@ pub mod cluster;
 pub mod command;
 pub mod connection;
 pub mod consumer;
+pub mod filler;
 pub mod gateway;
 pub mod group;
 pub mod healthy;

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use tests::cluster::Cluster;
-use tests::command::{output, script};
+use tests::command::{built_suite, output};
 use tests::gateway::Gateway;
 
 use crate::jms::create_topic;
@@ -14,12 +14,12 @@ const CHECKS: [&str; 8] =
 
 pub fn check(cluster: &Cluster, gateways: [&Gateway; 2]) {
     CHECKS.iter().for_each(|name| create_topic(cluster, name));
-    let modules = output(script("compat/build").args(["--path", "jms-rhea"]));
+    let modules = built_suite("jms-rhea");
     let passed = output(
         Command::new("node")
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/compat/jms/rhea/checks.js"))
             .args(gateways.map(|gateway| gateway.amqp.to_string()))
-            .env("NODE_PATH", format!("{}/node_modules", modules.trim())),
+            .env("NODE_PATH", format!("{modules}/node_modules")),
     );
     assert_eq!(Vec::from_iter(passed.lines()), CHECKS);
 }

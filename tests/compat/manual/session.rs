@@ -2,15 +2,15 @@
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{env, fs, thread};
 
 use rustix::process::Signal;
 use tempfile::{NamedTempFile, TempDir};
 use testkit::wait::{self, DEADLINE};
-use tests::command::{gantry, output, script};
-use tests::process::Process;
+use tests::command::{built_suite, gantry, output};
+use tests::process::{KillOnDrop, Process};
 
 use super::transcript::{Step, steps};
 use super::{read, root};
@@ -40,8 +40,7 @@ pub fn run_isolated(example: &str, pages: &[&str]) {
 }
 
 fn run(example: &str, pages: &[&str]) {
-    let built = output(script("compat/build").args(["--path", &format!("example-{example}")]));
-    let built = PathBuf::from(built.trim());
+    let built = PathBuf::from(built_suite(&format!("example-{example}")));
     let pages: Vec<String> = pages.iter().map(|page| read(&root().join(page))).collect();
     // The build downloads dependencies, so it has run beforehand.
     let build = read(&built.join("commands"));
@@ -139,13 +138,13 @@ impl Session {
             .stderr(log.as_file().try_clone().unwrap())
             .spawn()
             .unwrap();
-        Running { child, log }
+        Running { child: KillOnDrop(child), log }
     }
 }
 
 /// A command that is killed when it is dropped.
 struct Running {
-    child: Child,
+    child: KillOnDrop,
     log: NamedTempFile,
 }
 
@@ -174,12 +173,5 @@ impl Running {
     fn interrupt(&mut self) -> bool {
         Process(self.child.id()).signal(Signal::INT);
         self.wait()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

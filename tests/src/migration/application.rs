@@ -1,16 +1,17 @@
 //! `Application.java` as a process: producers and consumers of one client version, and their ledger.
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver};
 
 use serde_json::Value;
 
 use super::{OldCluster, TIMEOUT};
 use crate::java;
+use crate::process::KillOnDrop;
 
 pub struct Application {
-    process: Child,
+    process: KillOnDrop,
     ledgers: Receiver<Value>,
 }
 
@@ -53,7 +54,7 @@ impl Application {
                 .filter_map(|line| serde_json::from_str(&line).ok())
                 .try_for_each(|ledger| sender.send(ledger))
         });
-        Application { process, ledgers }
+        Application { process: KillOnDrop(process), ledgers }
     }
 
     /// Sends a command to the application and returns its ledger.
@@ -65,12 +66,5 @@ impl Application {
         let ledger = self.ledgers.recv_timeout(TIMEOUT).expect("the application answers");
         assert_eq!(ledger["faults"], "", "{ledger}");
         ledger
-    }
-}
-
-impl Drop for Application {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }

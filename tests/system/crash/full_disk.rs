@@ -1,14 +1,11 @@
 //! Tests of a full disk: sends are rejected with a definite code, reads continue, no acknowledged message is lost, and
 //! sends resume when space is freed.
 
-use std::fs::File;
-use std::io::Write;
-use std::path::PathBuf;
-
 use protocol::codes::ResponseCode;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::connection::Connection;
+use tests::filler::Filler;
 use tests::ledger::Ledger;
 use tests::options::Options;
 
@@ -70,16 +67,6 @@ struct SmallDisk {
     ledger: Ledger,
 }
 
-/// A file that takes space; dropping it gives the space back.
-struct Filler(PathBuf);
-
-impl Drop for Filler {
-    fn drop(&mut self) {
-        // The disk may already be unmounted.
-        let _ = std::fs::remove_file(&self.0);
-    }
-}
-
 impl SmallDisk {
     fn start(name: &str, mib: u32, segment: &str) -> SmallDisk {
         let config = [("mappedFileSizeCommitLog", segment)];
@@ -108,14 +95,7 @@ impl SmallDisk {
 
     /// Writes a file of `bytes` bytes, or until the disk is full.
     fn fill(&self, bytes: u64) -> Filler {
-        let path = self.cluster.data().join("filler");
-        let mut file = File::create(&path).expect("a file on the small disk");
-        let chunk = [7; 64 * 1024];
-        let mut written = 0;
-        while written < bytes && file.write_all(&chunk).is_ok() {
-            written += chunk.len() as u64;
-        }
-        Filler(path)
+        Filler::write(&self.cluster.data(), |written| written >= bytes)
     }
 
     fn assert_nothing_lost(&self) {

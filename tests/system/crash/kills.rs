@@ -13,6 +13,7 @@ use tests::connection::Connection;
 use tests::consumer::{Consumer, commit, committed};
 use tests::ledger::{Ledger, bound};
 use tests::options::Options;
+use tests::pending_messages::StopOnDrop;
 
 const QUEUES: i32 = 4;
 const TOPIC: &str = "Ledger";
@@ -52,7 +53,7 @@ fn kill_under_load(flush: &str, kills: u64, sends_per_kill: usize) {
         }
         scope.spawn(|| consumer.keep_reading(&addr, QUEUES, &stop_reading));
         // Stops the other threads even if this one panics.
-        let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_reading));
+        let _stop = (StopOnDrop(&stop_sending), StopOnDrop(&stop_reading));
         for kill in 0..kills {
             kill_in_the_middle(&cluster, &broker, &ledger, sends_per_kill, &mut Random::nth(seed, kill));
         }
@@ -94,14 +95,6 @@ fn scanned_at_starts(log: &str) -> Vec<u64> {
     let starts = log.lines().filter(|line| line.contains("store opened"));
     let number = |line: &str| line.split_once("\"scanned\":")?.1.split(',').next()?.parse().ok();
     starts.map(|line| number(line).unwrap_or_else(|| panic!("no number of scanned bytes: {line}"))).collect()
-}
-
-struct StopAtEnd<'a>(&'a AtomicBool);
-
-impl Drop for StopAtEnd<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ use testkit::wait::until;
 use tests::connection::{Connection, Response};
 use tests::group::{Group, NAME, Setup};
 use tests::ledger::{self, Ledger};
-use tests::pending_messages::{self, PendingMessages};
+use tests::pending_messages::{self, PendingMessages, StopOnDrop};
 use tests::relay::Relay;
 use tests::replica::assert_identical;
 
@@ -145,7 +145,7 @@ fn delayed_messages_retries_and_transactions_are_delivered_once_across_failovers
     let [stop_sending, stop_answering] = &stops;
     let rounds = 2 * size(1, 5);
     std::thread::scope(|scope| {
-        let _stop = StopAtEnd(&stops);
+        let _stop = stops.each_ref().map(StopOnDrop);
         let sending = scope.spawn(|| waiting.keep_sending(&addr, stop_sending));
         for addr in group.brokers().map(|broker| broker.addr()) {
             scope.spawn(move || pending_messages::serve_transaction_checks(&addr, stop_answering));
@@ -206,13 +206,4 @@ pub fn succeed(addr: &str, request: impl Fn(&mut Connection) -> std::io::Result<
             other => Err(format!("{other:?}")),
         }
     })
-}
-
-/// Sets the stop flags on drop, so that scoped threads also end after a panic.
-struct StopAtEnd<'a>(&'a [AtomicBool]);
-
-impl Drop for StopAtEnd<'_> {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|stop| stop.store(true, Ordering::Relaxed));
-    }
 }

@@ -11,13 +11,11 @@ use proxy::v2::receive_message_response::Content;
 use proxy::v2::*;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::ports::Slot;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::connection::Connection;
-use tests::group::owned;
 use tests::options::Options;
-use tests::server::{Program, Server};
+use tests::proxy::Proxy;
 
 use crate::mqtt;
 use crate::mqtt::client::{Client, connect_packet};
@@ -25,9 +23,9 @@ use crate::mqtt::client::{Client, connect_packet};
 pub const PASSWORD: &str = "a-long-s3cr3t";
 
 pub struct Fixture {
-    pub proxy: Server,
+    pub proxy: Proxy,
     pub mqtt: mqtt::fixture::Fixture,
-    _resources: (TempDir, Slot),
+    _dir: TempDir,
 }
 
 impl Fixture {
@@ -52,32 +50,16 @@ impl Fixture {
             ("innerUserFile", inner.to_str().unwrap()),
             ("allowPlainPasswords", "true"),
         ];
-        let (settings, slot) = ([&secured, settings].concat(), Slot::take());
-        let ports = [9910, 9913].map(|port| port + slot.offset);
+        let settings = [&secured, settings].concat();
         let own = [
-            ("bindAddress", "127.0.0.1"),
-            ("namesrvAddr", &names),
-            ("listenPort", &ports[0].to_string()),
-            ("healthPort", &ports[1].to_string()),
             ("workerThreads", "2"),
             ("metadataRefreshMillis", "200"),
             ("shutdownTimeoutMillis", "0"),
             ("grpcClientConsumerMinLongPollingTimeoutMillis", "0"),
         ];
-        let proxy = Server::new(
-            dir.path(),
-            "proxy",
-            Program::Proxy,
-            ports,
-            None,
-            &owned(&[&own, &*settings].concat()),
-        );
-        proxy.start();
-        let fixture = Fixture {
-            proxy,
-            mqtt: mqtt::fixture::Fixture::with_cluster(cluster, &settings),
-            _resources: (dir, slot),
-        };
+        let proxy = Proxy::start(&names, &[&own, &*settings].concat());
+        let fixture =
+            Fixture { proxy, mqtt: mqtt::fixture::Fixture::with_cluster(cluster, &settings), _dir: dir };
         let entries = ["Topic:t", "Group:*"]
             .map(|on| json!({"resource": on, "actions": ["Pub", "Sub"], "decision": "Allow"}));
         for user in ["shop", "bank", "guest"] {
@@ -86,7 +68,6 @@ impl Fixture {
         for user in ["shop", "bank"] {
             fixture.change_user(RequestCode::CREATE_ACL, user, json!({"policies": [{"entries": entries}]}));
         }
-        fixture.proxy.wait_ready();
         fixture
     }
 

@@ -1,14 +1,14 @@
 //! Tests Mosquitto's commands and its bridge with their default settings. Two gateways, and no topic is created.
 
 use std::fs;
-use std::process::{Child, Command};
+use std::process::Command;
 
 use mqtt_proto::v5::UserProperty;
 use rustix::process::Signal;
 use tempfile::NamedTempFile;
 use testkit::wait::{DEADLINE, until};
 use tests::command::{output, spawn_with_log};
-use tests::process::Process;
+use tests::process::{KillOnDrop, Process};
 
 use crate::mqtt::client::Client;
 use crate::mqtt::fixture::Fixture;
@@ -145,14 +145,14 @@ fn mosquitto_bridge_forwards_both_ways_without_loops() {
 
 /// A running command. Dropping it kills the process.
 struct Program {
-    process: Child,
+    process: KillOnDrop,
     log: NamedTempFile,
 }
 
 impl Program {
     fn start(command: &mut Command) -> Program {
         let log = NamedTempFile::new().unwrap();
-        Program { process: spawn_with_log(command, log.path()), log }
+        Program { process: KillOnDrop(spawn_with_log(command, log.path())), log }
     }
 
     /// Returns the complete lines that the program has printed.
@@ -174,12 +174,6 @@ impl Program {
         until(&format!("{count} messages"), || {
             Some(self.messages()).filter(|messages| messages.len() >= count).ok_or_else(|| self.output())
         })
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 

@@ -15,6 +15,7 @@ use testkit::ports::Slot;
 use testkit::wait::until;
 use tests::connection::{Connection, Response};
 use tests::group::{name_server, owned};
+use tests::proxy::Proxy;
 use tests::server::{Program, Server};
 
 pub const MASTERS: [&str; 3] = ["a", "b", "c"];
@@ -22,17 +23,10 @@ pub const MASTERS: [&str; 3] = ["a", "b", "c"];
 pub const INVISIBLE: Duration = Duration::from_secs(18);
 
 pub struct Fixture {
-    pub proxies: [Server; 2],
+    pub proxies: [Proxy; 2],
     pub masters: [Server; 3],
     name_server: Server,
     _resources: (TempDir, Slot),
-}
-
-impl Drop for Fixture {
-    fn drop(&mut self) {
-        // A graceful stop would wait for the test's connections, which cannot close while this thread is blocked.
-        self.proxies.iter().for_each(Server::kill);
-    }
 }
 
 impl Fixture {
@@ -44,9 +38,9 @@ impl Fixture {
     pub fn start_with(prepare: impl Fn(&Server)) -> Fixture {
         let (slot, dir) = (Slot::take(), tempfile::tempdir().unwrap());
         let name_server = name_server(dir.path(), slot.offset);
-        let server = |name: &str, program, port: u16, settings: &[(&str, &str)]| {
+        let server = |name: &str, port: u16, settings: &[(&str, &str)]| {
             let ports = [port, port + 3].map(|port| port + slot.offset);
-            let server = Server::new(dir.path(), name, program, ports, None, &owned(settings));
+            let server = Server::new(dir.path(), name, Program::Broker, ports, None, &owned(settings));
             server.set("bindAddress", "127.0.0.1");
             server.set("namesrvAddr", &name_server.addr());
             server.set("listenPort", &ports[0].to_string());
@@ -67,7 +61,7 @@ impl Fixture {
                 ("diskSpaceCleanForciblyRatio", "97"),
                 ("diskSpaceWarningLevelRatio", "98"),
             ];
-            server(name, Program::Broker, port, &settings)
+            server(name, port, &settings)
         });
         let invisible = INVISIBLE.as_millis().to_string();
         let settings = [
@@ -77,14 +71,12 @@ impl Fixture {
             ("grpcClientConsumerMinLongPollingTimeoutMillis", "0"),
             ("grpcClientConsumerMaxLongPollingTimeoutMillis", "60000"),
         ];
-        let proxies =
-            [9910, 9911].map(|port| server(&format!("proxy-{port}"), Program::Proxy, port, &settings));
+
         name_server.start_and_wait();
         masters.iter().for_each(prepare);
-        for servers in [&masters[..], &proxies] {
-            servers.iter().for_each(Server::start);
-            servers.iter().for_each(Server::wait_ready);
-        }
+        masters.iter().for_each(Server::start);
+        masters.iter().for_each(Server::wait_ready);
+        let proxies = std::array::from_fn(|_| Proxy::start(&name_server.addr(), &settings));
         Fixture { proxies, masters, name_server, _resources: (dir, slot) }
     }
 

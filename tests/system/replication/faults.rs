@@ -1,9 +1,6 @@
 //! Tests slave faults under load. The master keeps serving (or reports slave timeouts under sync double write), its
 //! memory stays bounded, and the slave catches up on its own.
 
-use std::fs::File;
-use std::io::Write;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,6 +9,7 @@ use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use testkit::timed::bound;
 use testkit::wait::until;
+use tests::filler::Filler;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
@@ -296,25 +294,11 @@ fn until_acknowledged(ledger: &Ledger, more: usize) {
     until("acknowledgements", || (ledger.acknowledged() >= before + more).then_some(()));
 }
 
-/// A file that takes the space on a slave's disk; dropping it gives the space back.
-struct Filler(PathBuf);
-
-impl Drop for Filler {
-    fn drop(&mut self) {
-        // The disk may already be unmounted.
-        let _ = std::fs::remove_file(&self.0);
-    }
-}
-
 fn fill_disk(group: &Group) -> Filler {
     let dir = group.slave().store();
-    let path = dir.join("filler");
-    let mut file = File::create(&path).expect("a file on the small disk");
     let free = || {
         let space = rustix::fs::statvfs(&dir).expect("the small disk");
         space.f_bavail * space.f_frsize
     };
-    let chunk = [7; 64 * 1024];
-    while free() > LEFT_ON_A_FULL_DISK && file.write_all(&chunk).is_ok() {}
-    Filler(path)
+    Filler::write(&dir, |_| free() <= LEFT_ON_A_FULL_DISK)
 }

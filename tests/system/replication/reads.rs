@@ -2,7 +2,7 @@
 //! repeat nothing they had committed.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
 use protocol::codes::ResponseCode;
 use testkit::wait::until;
@@ -11,6 +11,7 @@ use tests::consumer::committed;
 use tests::group::{Group, Setup};
 use tests::ledger::{Ledger, pull};
 use tests::load::Load;
+use tests::pending_messages::StopOnDrop;
 use tests::reader::Reader;
 use tests::server::Server;
 
@@ -64,7 +65,7 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
         // Commits rarely, as official clients do, so its position is ahead of the offsets on any member.
         scope.spawn(|| reader.keep_reading(50, usize::MAX, &stop));
         // Stops the reader even if this thread panics.
-        let _stop = StopAtEnd(&stop);
+        let _stop = StopOnDrop(&stop);
         until("messages to be read", || (reader.seen() >= 300).then_some(()));
         group.master().kill();
         let acknowledged = ledger.acknowledged();
@@ -150,17 +151,9 @@ fn read(reader: &Reader, enough: usize) {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| reader.keep_reading(1, enough, &stop));
-        let _stop = StopAtEnd(&stop);
+        let _stop = StopOnDrop(&stop);
         until("enough messages to be read", || (reader.seen() >= enough).then_some(()));
     });
-}
-
-struct StopAtEnd<'a>(&'a AtomicBool);
-
-impl Drop for StopAtEnd<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 /// Waits until a member knows the offsets that another one has.

@@ -1,13 +1,12 @@
 //! Measures the gateway's memory per connection, and the rates of messages at QoS 1.
 
-use std::process::Child;
 use std::time::{Duration, Instant};
 
 use tempfile::NamedTempFile;
 use testkit::tools::tool;
 use testkit::wait::until;
 use tests::command::spawn_with_log;
-use tests::process::Process;
+use tests::process::{KillOnDrop, Process};
 
 use super::{Bench, PAYLOAD_BYTES, cpu_seconds, read_publish};
 use crate::mqtt::client::{Client, bytes, changed, numbered};
@@ -116,7 +115,7 @@ fn exchange(devices: &mut [Device], responses: usize) {
 
 /// Mosquitto with its default settings, with which it listens only on loopback and stores nothing on disk.
 struct Mosquitto {
-    child: Child,
+    child: KillOnDrop,
     port: u16,
     _log: NamedTempFile,
 }
@@ -125,14 +124,8 @@ impl Mosquitto {
     fn start() -> Mosquitto {
         let (port, log) = (testkit::ports::reserve().port(), NamedTempFile::new().unwrap());
         let child = spawn_with_log(tool("mosquitto").args(["-p", &port.to_string()]), log.path());
-        let mosquitto = Mosquitto { child, port, _log: log };
+        let mosquitto = Mosquitto { child: KillOnDrop(child), port, _log: log };
         until("Mosquitto to listen", || Client::try_open(port));
         mosquitto
-    }
-}
-
-impl Drop for Mosquitto {
-    fn drop(&mut self) {
-        let _ = self.child.kill().and_then(|()| self.child.wait());
     }
 }
