@@ -18,6 +18,18 @@ architecture() {
   case ${machine,,} in *x86?64) echo amd64 ;; aarch64) echo arm64 ;; *) uname -m ;; esac
 }
 
+# static_flags DIRECTORY: sets the array `flags` to rustc's flags for a static binary. They name an object file, which it
+# compiles into DIRECTORY.
+static_flags() {
+  local object
+  # Cargo tracks the flags but not the file, so the name must change with the source.
+  object=$(realpath -m "$1")/builtin-nss-$(sha256sum deploy/builtin-nss.c | cut -c1-12).o
+  mkdir -p "$1"
+  cc -c -O2 -fPIC -Wall -o "$object" deploy/builtin-nss.c
+  # The object follows rustc's libraries on the linker's command line, so libc must be searched again.
+  flags=(-Ctarget-feature=+crt-static "-Clink-arg=$object" -Clink-arg=-l:libc.a)
+}
+
 # builder: prints the program that builds images: $BUILDER, or the first one that works.
 builder() {
   local name

@@ -12,3 +12,4 @@ mod manual;
 mod sdks;
 mod security;
 mod spring;
+mod static_binaries;
