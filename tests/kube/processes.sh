@@ -24,19 +24,35 @@ make_group() {
       fi
       above=$above/$part
     done
-    # v1: all pods together would otherwise get the CPU share of one daemon, and their clients would time out while daemons are busy.
-    [ ! -f "$dir/gantry-kube/cpu.shares" ] || echo 8192 >"$dir/gantry-kube/cpu.shares"
+    # All pods together would otherwise get the CPU share of one daemon, and their clients would time out while daemons are busy.
+    [ ! -f "$dir/gantry-kube/cpu.shares" ] || echo 8192 >"$dir/gantry-kube/cpu.shares" # v1
+    [ ! -f "$dir/gantry-kube/cpu.weight" ] || echo 800 >"$dir/gantry-kube/cpu.weight" # v2
   done
 }
 # v2: a parent cgroup must delegate controllers to its children, and can do so only if it has no processes. A container's
 # root cgroup has processes, so they are moved to a sibling of our cgroup.
 hand_on_controllers() {
-  local controller pid
-  if [ -f "$1/cgroup.type" ] && [ -s "$1/cgroup.procs" ]; then
-    mkdir -p "$1/before-gantry-kube"
-    while read -r pid; do echo "$pid" >"$1/before-gantry-kube/cgroup.procs" 2>/dev/null || true; done <"$1/cgroup.procs"
-  fi
-  for controller in $(cat "$1/cgroup.controllers"); do echo "+$controller" >"$1/cgroup.subtree_control" 2>/dev/null || true; done
+  local controllers
+  controllers=$(sed -E 's/[^ ]+/+&/g' "$1/cgroup.controllers")
+  # A process may fork while it is moved, so this takes several attempts.
+  for _ in $(seq 100); do
+    # One write, which fails as a whole. `cpu` alone is accepted despite processes, and then no child can have any.
+    if vacate "$1" && echo "$controllers" 2>/dev/null >"$1/cgroup.subtree_control"; then return; fi
+    sleep 0.05
+  done
+  die "cannot write '$controllers' to $1/cgroup.subtree_control: run as root on a host, or in a privileged container"
+}
+# vacate CGROUP: moves its processes into a child, and succeeds if none remain.
+vacate() {
+  local pid
+  # Only the host's root cgroup has no type. It may keep its processes.
+  [ -f "$1/cgroup.type" ] || return 0
+  # The file must be read, because its size is always 0.
+  for pid in $(<"$1/cgroup.procs"); do
+    [ -d "$1/before-gantry-kube" ] || mkdir "$1/before-gantry-kube"
+    echo "$pid" 2>/dev/null >"$1/before-gantry-kube/cgroup.procs" || true # it may have exited
+  done
+  [ -z "$(<"$1/cgroup.procs")" ]
 }
 
 # start NAME GROUP NETWORK COMMAND...: starts a daemon in a cgroup and a network namespace. NAME names its log and pid files.
