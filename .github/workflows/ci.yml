@@ -18,13 +18,16 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     # Steps run as root on Debian, whose packages tests/setup installs. The tests create namespaces and cgroups and
-    # need ::1. /tmp is a volume because the nodes of tests/kube store their containers there.
+    # need ::1. /tmp is a volume because the nodes of tests/kube store their containers there. The runner's /usr is
+    # mounted to free disk space.
     container:
       image: rust:1.95-bookworm
-      options: --user root --privileged --init --volume /tmp --sysctl net.ipv6.conf.all.disable_ipv6=0
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/prepare
+      # .ci/run omits the scenarios where Kubernetes cannot run, but a release depends on them.
+      - run: tests/kube/kube can
       - run: .ci/run

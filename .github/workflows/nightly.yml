@@ -9,7 +9,9 @@ permissions:
   contents: read
 
 env:
+  # Both save disk space and time.
   CARGO_INCREMENTAL: "0"
+  CARGO_PROFILE_DEV_DEBUG: "false"
 
 jobs:
   suite:
@@ -36,18 +38,14 @@ jobs:
     # ci.yml explains these options.
     container:
       image: rust:1.95-bookworm
-      options: --user root --privileged --init --volume /tmp --sysctl net.ipv6.conf.all.disable_ipv6=0
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
         with:
           # `make chaos` builds an earlier commit for its upgrade tests.
           fetch-depth: 0
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # With micromamba, tests/setup downloads Kubernetes and its other tools instead of compiling them.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/prepare
       - run: make ${{ matrix.target }}
 
   smoke:
@@ -61,19 +59,36 @@ jobs:
     timeout-minutes: 120
     container:
       image: rust:1.95-bookworm
-      options: --user root --privileged --init --volume /tmp --sysctl net.ipv6.conf.all.disable_ipv6=0
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/prepare
       - run: make e2e
         env:
           E2E: ready,lifecycle,refusals,rules,restore,orphans,helm
           KUBE_VERSION: ${{ matrix.kubernetes }}
+
+  # Otherwise a release would be the first to compile for this architecture.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 240
+    container:
+      image: rust:1.95-bookworm
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: make test
+      - name: Build as a release does
+        if: ${{ !cancelled() }}
+        run: |
+          rm -rf target/debug
+          tests/setup images
+          deploy/release build target/publish
 
   advisories:
     runs-on: ubuntu-latest

@@ -36,12 +36,12 @@ jobs:
     # Buildah needs the privileges to create mounts.
     container:
       image: rust:1.95-bookworm
-      options: --user root --privileged
+      options: --user root --privileged --volume /usr:/runner/usr
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/prepare
       - run: tests/setup images
       - run: deploy/release build target/publish
       - uses: actions/upload-artifact@v4
