@@ -92,6 +92,7 @@ impl ArchiveState {
             has_lite_topics: AtomicBool::new(false),
             demoted: watch::Sender::new(None),
         };
+
         state.apply(&config.live.archive, store);
         Ok(state)
     }

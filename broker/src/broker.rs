@@ -149,14 +149,17 @@ impl Broker {
         let repairs = Repairs::open(&config, &store, &dir)
             .map_err(|source| LoadError::Io { path: dir.clone(), source })?;
         let replica = Replica::open(config, store, address)?;
+
         let config = &replica.config;
         let server = access::Server::Broker { cluster: config.cluster.clone() };
         let access = Access::open(&config.access, server).map_err(LoadError::Access)?;
         let users = Users::load(&dir, &config.cluster, access.clone())?;
+
         let catalog = Catalog::open(replica)?;
         let config = &catalog.config;
         let memory = &catalog.budgets.memory;
         let deliveries = Arc::new(DeliveryCounters::default());
+
         Ok(Broker {
             users,
             access,
@@ -239,9 +242,11 @@ impl Broker {
         if let Err(e) = self.record_flush_mode(settings.flush) {
             tracing::error!("cannot record flushDiskType in the store, restart this broker: {e}");
         }
+
         self.archive.apply(&settings.archive, &self.store);
         self.store.set_flush_interval(settings.flush_interval);
         self.store.set_retention(settings.retention(&self.config.delete_when));
+
         if let Err(e) = daemon::logs::set_level(&settings.log_level) {
             tracing::warn!("cannot change the log level: {e}");
         }
@@ -257,6 +262,7 @@ impl Broker {
             "brokerIP1",
             "listeners",
         ];
+
         for change in changes {
             info!(target: "audit", key = change.key, before = change.before, now = change.now, "setting changed");
         }

@@ -66,10 +66,12 @@ impl Replica {
             None if config.live.is_slave() => TargetRole::Slave { id: config.id },
             None => TargetRole::Master,
         };
+
         let master = Master::new(store.clone(), config.master_config());
         let link = SlaveLink::new(LocalOffsets::load(&dir)?);
         let archive = ArchiveState::open(&config, &store)
             .map_err(|source| LoadError::Io { path: config.store_dir.clone(), source })?;
+
         Ok(Replica {
             archive,
             first_checkpoint: Mutex::default(),

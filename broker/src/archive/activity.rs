@@ -44,6 +44,7 @@ impl Activity {
                 _ => error!("cannot use the archive: {e}"),
             }
         }
+
         self.failure = Some((e, before.map_or_else(Instant::now, |(_, since)| since)));
     }
 

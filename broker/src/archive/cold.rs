@@ -42,11 +42,13 @@ pub fn records(
     min: u64,
 ) -> Result<Option<Records>, Miss> {
     let Some(scope) = scope(catalog, &queue.topic).filter(|_| offset < min) else { return Ok(None) };
+
     let id = queue.id;
     let found = ask(catalog, Search::Queue(queue), ("records", &scope, id, offset), |reader| {
         let scope = scope.clone();
         async move { reader.records(&scope, id, offset).await }
     })?;
+
     let Some(found) = found.filter(|found| found.offsets.start < min) else { return Ok(None) };
     Ok(Some(Records { offsets: found.offsets.start..found.offsets.end.min(min), ..found }))
 }
@@ -74,6 +76,7 @@ pub fn select(
 ) -> (usize, u64) {
     let mut count = 0;
     let mut next = records.offsets.start;
+
     for (record, bytes) in decode_all(&records.bytes) {
         if next == records.offsets.end || count == max_messages {
             break;
@@ -87,6 +90,7 @@ pub fn select(
         }
         next += 1;
     }
+
     (count, next)
 }
 
@@ -100,10 +104,12 @@ pub fn first_offset(catalog: &Catalog, queue: &Queue) -> Result<u64, Miss> {
     let id = queue.id;
     let min = queue.bounds().0;
     let Some(scope) = (min > 0).then(|| scope(catalog, &queue.topic)).flatten() else { return Ok(min) };
+
     let first = ask(catalog, Search::Request, ("first", &scope, id), |reader| {
         let scope = scope.clone();
         async move { reader.first_offset(&scope, id).await }
     })?;
+
     let first = first.map_or(min, |first| first.min(min));
     catalog.archive.fetches.remember_first(queue.uid, first);
     Ok(first)
@@ -121,6 +127,7 @@ pub fn offset_at_or_after(catalog: &Catalog, queue: &Queue, time_ms: i64) -> Res
     let Some(scope) = may_be_earlier.then(|| scope(catalog, &queue.topic)).flatten() else {
         return Ok(local);
     };
+
     let id = queue.id;
     let before = catalog.store.begin();
     let archived = ask(catalog, Search::Request, ("time", &scope, id, time_ms), |reader| {
@@ -142,14 +149,17 @@ pub fn message_at(catalog: &Catalog, physical: u64) -> Result<Option<Bytes>, Mis
     if physical >= catalog.store.begin() || matches!(catalog.archive.view(), View::Off) {
         return Ok(None);
     }
+
     let at = |reader: Reader| async move { reader.record_at(physical).await };
     let Some(bytes) = ask(catalog, Search::Request, ("at", physical), at)? else { return Ok(None) };
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Ok(None) };
+
     let id = record.queue_id as u32;
     let min = catalog.store.queue(record.topic, id).map_or(0, |queue| queue.bounds().0);
     let is_readable =
         |scope: &Scope| (record.queue_offset as u64) < min && record.store_timestamp >= scope.from_ms;
     let Some(scope) = scope(catalog, record.topic).filter(is_readable) else { return Ok(None) };
+
     let since = ask(catalog, Search::Request, ("since", &scope, id), |reader| {
         let scope = scope.clone();
         async move { reader.since(&scope, id).await }
@@ -166,6 +176,7 @@ pub fn find_by_key(
     limits: (usize, usize),
 ) -> Result<KeyMatches, Miss> {
     let Some(scope) = scope(catalog, topic) else { return Ok(KeyMatches::default()) };
+
     let mut mins = Vec::new();
     for queue in catalog.store.queues_of(topic) {
         mins.resize(mins.len().max(queue.id as usize + 1), 0);
@@ -174,6 +185,7 @@ pub fn find_by_key(
     if mins.iter().all(|min| *min == 0) {
         return Ok(KeyMatches::default());
     }
+
     let before = catalog.store.begin();
     ask(catalog, Search::Long, (&scope, key, &times, limits, before), |reader| {
         let scope = scope.clone();
@@ -189,6 +201,7 @@ fn scope(catalog: &Catalog, topic: &str) -> Option<Scope> {
     if matches!(catalog.archive.view(), View::Off) || NOT_SENDABLE.contains(&topic) {
         return None;
     }
+
     let config = catalog.topics.get(topic).filter(|config| !config.is_lite())?;
     let from_ms = retained_from(now_ms(), retention::hours(catalog, &config));
     Some(Scope { topic: topic.into(), from_ms, deleted_at: catalog.store.dropped_at(topic).unwrap_or(0) })

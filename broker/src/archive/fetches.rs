@@ -163,6 +163,7 @@ where
         }
         _ => None,
     };
+
     let is_long = matches!(kind, Search::Long);
     let is_awaited = !matches!(kind, Search::Background);
     if let Some(reader) = reader.as_ref().filter(|_| is_awaited && !is_long) {
@@ -171,6 +172,7 @@ where
             return Ok(found);
         }
     }
+
     let (key, mut searches) = (format!("{question:?}"), fetches.searches.lock());
     match searches.get(&key).map(|running| running.result.clone()) {
         Some(Some(result)) => return result?.downcast_ref().cloned().ok_or(Miss::Pending),
@@ -196,6 +198,7 @@ where
                 };
                 let result = result.filter(|result| !matches!(result, Err(Error::Unavailable(_))));
                 fetches.is_unavailable.store(result.is_none(), Relaxed);
+
                 match result {
                     None => drop(timeout(RETRY_DELAY, views.changed()).await),
                     Some(Ok(_)) if !is_long => {}
@@ -207,6 +210,7 @@ where
                         sleep(RESULT_LIFETIME).await;
                     }
                 }
+
                 fetches.searches.lock().remove(&key);
                 if is_awaited {
                     wake();
@@ -214,6 +218,7 @@ where
             });
         }
     }
+
     MISSED.set(MISSED.get() || is_awaited);
     Err(Miss::Pending)
 }

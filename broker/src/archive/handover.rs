@@ -24,6 +24,7 @@ pub(super) fn begin(broker: &Broker, to: &str) -> io::Result<()> {
         broker.replicate_offsets();
         end_writes(broker);
     }
+
     let claim = broker.archive.record().token().unwrap_or_default();
     let bodies = metadata::encode(vec![Change::Handover { claim, to: to.to_owned() }])?;
     append_internal(broker, broker.store.role_generation(), |batch| {
@@ -44,6 +45,7 @@ pub fn pending(broker: &Broker) -> io::Result<Option<String>> {
     let Some(queue) = broker.store.queue(METADATA_TOPIC, 0).filter(|_| may_be_pending) else {
         return Ok(None);
     };
+
     let Some(last) = first_entry(&queue, queue.next().saturating_sub(1))? else { return Ok(None) };
     let bytes = match broker.store.read_record(last.physical) {
         Ok(bytes) => bytes,
@@ -52,6 +54,7 @@ pub fn pending(broker: &Broker) -> io::Result<Option<String>> {
         Err(e) => return Err(io::Error::other(e)),
     };
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Ok(None) };
+
     Ok(match metadata::decode(record.body).changes.pop() {
         // A slave that has never been able to read the journal does not know the claim, so its settings decide.
         Some(Change::Handover { claim, to })

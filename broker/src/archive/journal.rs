@@ -43,6 +43,7 @@ impl JournalCache {
                 && journal.group().codec().key_ids() == key_ids
         });
         let mut known = known.map(|(_, journal)| journal);
+
         let is_due = self.found_at.lock().is_none_or(|at| at.elapsed() >= check_interval(replica));
         if let Some(journal) = known.as_ref().filter(|_| is_due) {
             match presence(replica, journal).await? {
@@ -56,6 +57,7 @@ impl JournalCache {
                 }
             }
         }
+
         let mut journal = match known {
             Some(journal) => journal,
             None => Journal::new(location.open()?.group(name)),
@@ -96,6 +98,7 @@ async fn presence(replica: &Replica, journal: &Journal) -> Result<Presence> {
         _ => journal.state().clone(),
     };
     let is_restorable = target::restorable(&latest).is_some();
+
     // The marker also shows a deletion after which the master has written more entries and a checkpoint.
     let exists = journal.exists().await? && (!is_restorable || own.is_marked().await?);
     Ok(match (exists, is_restorable) {

@@ -66,6 +66,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         wake: Notify::new(),
         hand_over: Notify::new(),
     });
+
     let mut task = JoinSet::new();
     let work = async {
         serving::until_configured(broker).await;
@@ -80,6 +81,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         _ = ended.wait_for(|ended| *ended) => {}
         () = work => {}
     }
+
     let is_writing =
         broker.live.load().archive.location.is_set() && !broker.archive_work.activity.lock().is_failing();
     if broker.is_stopping() && is_writing {
@@ -88,6 +90,7 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
             warn!("stopped before the archive had the whole log");
         }
     }
+
     generation.is_current.store(false, SeqCst);
     task.shutdown().await;
     broker.archive_work.activity.lock().is_handing_over = false;
@@ -111,6 +114,7 @@ impl Generation {
                     break settings.primary.clone();
                 }
             };
+
             broker.archive_work.activity.lock().is_handing_over = true;
             while let Err(e) = blocking(|| handover::begin(broker, &to))
                 && broker.live.load().archive.location.is_set()
@@ -120,6 +124,7 @@ impl Generation {
             }
             self.close(Closing::Handover(to));
         }
+
         broker.archive_work.activity.lock().is_handing_over = true;
         while broker.live.load().archive.location.is_set() {
             sleep(CHECK_INTERVAL).await;
@@ -139,6 +144,7 @@ async fn write(generation: Arc<Generation>) {
             () = until_changed(broker, &settings) => Ok(false),
             () = broker.archive_work.journal.until_gone(broker) => Ok(false),
         };
+
         // A deletion ends the term, and the next term must not continue a journal whose earlier entries are gone.
         broker.archive_work.journal.expire();
         match result {
@@ -161,6 +167,7 @@ async fn run_term(generation: &Generation, settings: &ArchiveSettings) -> Result
         serving::demote(broker, journal.state());
         return Ok(true);
     }
+
     // A hole in the journal must not be filled.
     journal.refresh_fully().await?;
     if journal.state().next != read {
@@ -170,15 +177,18 @@ async fn run_term(generation: &Generation, settings: &ArchiveSettings) -> Result
     if decision == Serving::Begin {
         return claim::begin(&mut journal, &serving::identity(broker), rand::random()).await.map(|()| false);
     }
+
     let epochs = broker.store.epochs().epochs.iter().map(|epoch| (epoch.epoch, epoch.begin)).collect();
     let max_lag_ms = settings.max_lag().map(|max_lag| max_lag.as_millis() as u64);
     let term = Term { nonce: rand::random(), epoch: broker.role.grant().epoch, epochs, max_lag_ms };
     let checked = Mutex::new((None, Instant::now()));
     let writing = Writing { generation, broker, group: journal.group().clone(), checked };
+
     let written = tokio::select! {
         written = writer::run(journal, &writing, term) => written,
         () = writing.offer_handover() => Ok(()),
     };
+
     match written {
         Ok(()) => Ok(writing.closing() == Some(Closing::Stop)),
         // Stop acknowledging without delay if it was another site.
@@ -204,6 +214,7 @@ async fn until_changed(broker: &Broker, used: &ArchiveSettings) {
         {
             return;
         }
+
         if matches!(broker.archive.view(), View::Known { state, .. } if state.timeline.end == broker.store.written())
         {
             broker.archive_work.activity.lock().on_caught_up(now);
@@ -293,6 +304,7 @@ impl Master for Writing<'_> {
         if checked.1.elapsed() < self.policy().interval * SNAPSHOT_INTERVALS {
             return false;
         }
+
         checked.1 = Instant::now();
         blocking(|| needed::log_start(self.broker)) > last.needed
     }

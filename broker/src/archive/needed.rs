@@ -29,6 +29,7 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
     if packed_end <= store.begin() || broker.topics.has_lite() {
         return Ok(0);
     }
+
     let mut pending = first_pending(broker)?;
     if pending.is_none() {
         store.flush_now();
@@ -36,13 +37,16 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
     }
     let mut first =
         packed_end.min(pending.unwrap_or(0)).min(pop::snapshot_position(store)?.unwrap_or(u64::MAX));
+
     // MQTT sessions read only from disk.
     let unread = broker.mqtt.first_unread(broker).map_err(|e| io::Error::other(e.remark))?;
     first = first.min(unread.unwrap_or(u64::MAX));
+
     // An administrator may resume a discarded half message, which is read only from disk.
     if let Some(queue) = store.queue(CHECK_MAX_TIME_TOPIC, 0) {
         first = first_entry(&queue, 0)?.map_or(first, |entry| entry.physical.min(first));
     }
+
     // After a failover, running consumers should not depend on the storage unless they already do.
     for (key, queues) in broker.offsets.all().0 {
         let is_connected = |(topic, group): &(&str, &str)| {
@@ -56,6 +60,7 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
             }
         }
     }
+
     Ok(first)
 }
 

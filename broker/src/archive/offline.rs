@@ -41,6 +41,7 @@ pub async fn restore(
     let mut settings = settings(group, &state, dir)?;
     let broker = blocking(|| open(&settings)).map_err(|e| Error::Local(e.to_string()))?;
     let store = &broker.store;
+
     let mut follower = Follower::default();
     let reserved_hours = i64::from(broker.live.load().file_reserved_hours);
     follower.history_ms = reserved_hours * HOUR_MS;
@@ -56,6 +57,7 @@ pub async fn restore(
                 }
                 lacking => lacking?,
             };
+
             let done = store.written() - store.begin();
             progress(done, done + lacking);
             if lacking == 0 {
@@ -65,11 +67,13 @@ pub async fn restore(
         standby::complete(&broker, true, |saved| saved.copy = CopyProgress::Done)
     };
     let result = followed.await;
+
     let first = blocking(|| store.read_record(store.begin())).ok();
     let age_ms =
         first.and_then(|bytes| message::store_timestamp(&bytes)).map_or(0, |first_ms| now_ms() - first_ms);
     let hours = (reserved_hours + age_ms.max(0) / HOUR_MS).min(MAX_RESERVED_HOURS);
     settings.push(("fileReservedTime", hours.to_string()));
+
     let time_ms = time_ms.unwrap_or(state.timeline.until_ms);
     let bytes = store.written() - store.begin();
     blocking(|| store.close());
@@ -82,6 +86,7 @@ fn settings(group: &Group, state: &State, dir: &Path) -> Result<Vec<(&'static st
     let max_message_bytes = claim.segment_bytes.saturating_sub((64 << 10) + 8).min(15 << 20);
     let dir = std::path::absolute(dir)?;
     let dir = dir.to_str().ok_or_else(|| io::Error::other("the directory's name is not UTF-8"))?;
+
     Ok(vec![
         ("storePathRootDir", dir.to_owned()),
         ("brokerClusterName", claim.cluster.clone()),
@@ -95,9 +100,11 @@ fn open(settings: &[(&str, String)]) -> std::result::Result<Broker, Box<dyn std:
     let mut settings = Vec::from_iter(settings.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
     settings.push(("diskSpaceWarningLevelRatio".to_owned(), "100".to_owned()));
     let config = Config::from_properties(&settings).map_err(|e| e.to_string())?;
+
     Identity::open(&config)?;
     let store = Store::open(config.store(), Arc::new(RealDisk))?;
     let broker = Broker::new(config, store, ([127, 0, 0, 1], 0).into(), metrics::requests())?;
+
     broker.archive.record.update(|saved| saved.copy = CopyProgress::Running)?;
     broker.role.step_down();
     // Retention must not delete what was asked for, however old it is and however full the disk.

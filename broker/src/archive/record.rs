@@ -66,6 +66,7 @@ impl RecordFile {
         let _guard = self.write_lock.lock();
         let mut next = self.get();
         edit(&mut next);
+
         if next != self.get() {
             crate::clock::blocking(|| {
                 mirror::write(&RealDisk, &self.dir.join(FILE), &serde_json::to_vec(&next)?)?;

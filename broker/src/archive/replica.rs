@@ -84,6 +84,7 @@ fn apply_deletions(store: &Store, bytes: &[u8]) -> io::Result<()> {
     if memchr::memmem::find(bytes, b"deleteTopic").is_none() {
         return Ok(());
     }
+
     let records = chunk::items(bytes).filter_map(|(_, record)| record);
     let bodies = records.filter(|record| record.topic == METADATA_TOPIC).map(|record| record.body);
     bodies.flat_map(|body| metadata::decode(body).changes).try_for_each(|change| match change {

@@ -39,6 +39,7 @@ pub fn check_topic(catalog: &Catalog, topic: &TopicConfig) -> Result<(), Respons
         }
         _ => return Ok(()),
     };
+
     Err(ResponseError::failed(format!(
         "attribute {RESERVE_TIME}={hours} of topic {}: {reason}",
         topic.topic_name

@@ -49,6 +49,7 @@ pub(super) async fn observe(broker: &Broker) -> Result<(Journal, Serving)> {
     let archive = &broker.archive;
     let location = broker.live.load().archive.location.clone();
     let journal = broker.archive_work.journal.read(broker, &location, &broker.config.name).await?;
+
     let decision = claim::decide_serving(journal.state(), &archive.record(), &identity(broker));
     let decision = decision.inspect_err(|_| archive.publish(View::Unknown))?;
     match &decision {
@@ -71,6 +72,7 @@ pub(super) fn on_state(broker: &Broker, group: &Group, state: &Arc<State>) {
         || broker.archive_work.activity.lock().role != ArchiveRole::Primary
         || state.term().is_some_and(|term| term.epoch == broker.store.epochs().promised);
     let limit = if is_compared { u64::MAX } else { archive.record().packed_end };
+
     archive.has_lite_topics.store(broker.topics.has_lite(), Relaxed);
     // Readers must know a pack before its segment is deleted.
     archive.publish(View::Known { group: group.clone(), state: state.clone() });
@@ -81,6 +83,7 @@ pub(super) fn on_state(broker: &Broker, group: &Group, state: &Arc<State>) {
 /// Rejects sends at once, and makes the broker restart as a standby.
 pub(super) fn demote(broker: &Broker, state: &State) {
     broker.stop();
+
     let current = state.ownership();
     let reason = match current.map(|current| (&current.handed_over_to, current.claim.site.as_str())) {
         Some((Some(to), _)) => format!("the archive was handed over to the site {to}"),
@@ -98,6 +101,7 @@ pub async fn watch(broker: &Arc<Broker>, mut ended: watch::Receiver<bool>) {
         task.spawn_on(poll(broker.clone()), broker.archive.runtime());
         std::future::pending().await
     };
+
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
         () = start => {}
@@ -113,6 +117,7 @@ async fn poll(broker: Arc<Broker>) {
             Ok(_) | Err(Error::Superseded) => broker.archive_work.activity.lock().on_success(),
             Err(e) => broker.archive_work.activity.lock().on_failure(e),
         }
+
         let interval = broker.live.load().archive.interval;
         sleep(interval.min(MAX_POLL_INTERVAL)).await;
     }

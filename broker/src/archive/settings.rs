@@ -64,12 +64,14 @@ impl ArchiveSettings {
                 read.reject(key, url::FORMS);
             }
         }
+
         // Accepted values are logged, and any administrator can read them.
         for (key, location) in [("archiveEndpoint", &self.location), ("restoreEndpoint", &self.source)] {
             if location.endpoint.as_deref().is_some_and(may_have_credentials) {
                 read.reject(key, "a URL without credentials or a query");
             }
         }
+
         if self.location.is_set() && self.owner.is_empty() {
             read.reject("archiveUrl", "a URL only together with archiveOwner");
         }

@@ -43,6 +43,7 @@ pub async fn is_needed(broker: &Arc<Broker>) -> bool {
     if !has_archive || is_new(broker, &saved) {
         return has_archive;
     }
+
     let observer = broker.clone();
     let mut task = JoinSet::new();
     let observe = async move { timeout(START_WAIT, serving::observe(&observer)).await };
@@ -77,6 +78,7 @@ pub async fn follow(
     let mut task = JoinSet::new();
     let standby = Standby::new(broker.clone(), health.clone());
     task.spawn_on(tasks::named("archive-standby", standby.run()), broker.archive.runtime());
+
     let reject = async {
         loop {
             let accept = |context: &mut std::task::Context<'_>| {
@@ -88,12 +90,14 @@ pub async fn follow(
             }
         }
     };
+
     let may_serve = tokio::select! {
         done = task.join_next() => matches!(done, Some(Ok(()))),
         _ = stop => false,
         () = reject => false,
     };
     task.shutdown().await;
+
     if may_serve {
         *broker.archive_work.activity.lock() = Activity::default();
         health.set_not_ready("starting");
@@ -151,6 +155,7 @@ impl Standby {
                 Ok(_) => broker.archive_work.activity.lock().on_success(),
                 Err(e) => broker.archive_work.activity.lock().on_failure(e.clone()),
             }
+
             let status = status::build(&broker).unwrap_or_default();
             match status.reason {
                 Some(ArchiveReason::Standby | ArchiveReason::Diverged) => self.health.set_ready(),
@@ -158,6 +163,7 @@ impl Standby {
                 _ if is_ready && status.role == ArchiveRole::Standby => {}
                 _ => self.health.set_not_ready(&status.message),
             }
+
             if !matches!(next, Ok(Next::Continue)) {
                 let interval = broker.live.load().archive.interval;
                 sleep(if next.is_ok() { interval.min(POLL_INTERVAL) } else { POLL_INTERVAL }).await;
@@ -169,6 +175,7 @@ impl Standby {
         let broker = self.broker.clone();
         let saved = broker.archive.record.get();
         let settings = broker.live.load().archive.clone();
+
         if wants_copy(&broker, &saved) && (saved.copy == CopyProgress::Running || self.is_group_new().await?)
         {
             return self.copy().await;
@@ -180,6 +187,7 @@ impl Standby {
             }
             return Ok(Next::Serve);
         }
+
         let mut journal = self.read(&settings.location, &broker.config.name).await?;
         let (me, state) = (serving::identity(&broker), journal.state().clone());
         let decision = claim::decide_following(&state, &saved.record, &me, broker.store.is_empty_log())?;
@@ -197,12 +205,14 @@ impl Standby {
             );
             return Ok(Next::Pause);
         };
+
         if self.claim_seen.as_ref().is_none_or(|(token, _)| *token != current.token()) {
             (self.claim_seen, self.stranded_from) = (Some((current.token(), Instant::now())), None);
         }
         if !saved.record.following && !self.give_up_log(&journal, current, &settings.rejoin).await? {
             return Ok(Next::Pause);
         }
+
         match decision {
             Following::Promoted { until_ms, wait_ms } => {
                 self.take_over(&journal, current, until_ms, wait_ms).await
@@ -231,6 +241,7 @@ impl Standby {
                     ArchiveReason::Standby,
                     &status::standby_message(current, &me),
                 );
+
                 let Some(claim) = claim else { return Ok(Next::Pause) };
                 journal.refresh_fully().await?;
                 // The old primary may have written more, which a forced claim must not overtake by waiting for it.
@@ -248,6 +259,7 @@ impl Standby {
         if self.location != *location {
             (self.location, self.follower, self.groups) = (location.clone(), Follower::default(), Vec::new());
         }
+
         let journal = self.broker.archive_work.journal.read(&self.broker, location, name).await?;
         if self.groups.is_empty() || self.logged.elapsed() >= 6 * PROGRESS_INTERVAL {
             (self.groups, self.logged) = (journal.group().archive().groups().await?, Instant::now());
@@ -271,6 +283,7 @@ impl Standby {
             let epoch = epochs.iter().rfind(|epoch| epoch.begin < log.end).map_or(0, |last| last.epoch);
             self.stranded_from = claim::stranded_from(state, &record, (log, epoch), common);
         }
+
         if let Some(from) = self.stranded_from {
             let bytes = broker.store.written() - from;
             if rejoin != current.token() {
@@ -282,6 +295,7 @@ impl Standby {
                 broker.archive_work.activity.lock().stranded_bytes = Some(bytes);
                 return Ok(false);
             }
+
             stranded::save(group, broker, from, rand::random()).await?;
             warn!(
                 from,
@@ -290,6 +304,7 @@ impl Standby {
             );
             broker.archive_work.activity.lock().stranded_bytes = None;
         }
+
         broker.archive.record.update(|saved| {
             (saved.record.following, saved.record.archive) = (true, Some(current.claim.archive.clone()));
         })?;
@@ -307,6 +322,7 @@ impl Standby {
             self.follower.history_ms = history_ms;
             broker.truncate(at)?;
         }
+
         let lacking = self.follower.step(journal.group(), journal.state(), broker, goal).await?;
         let mut activity = broker.archive_work.activity.lock();
         activity.lacking_bytes = Some(lacking);
@@ -314,6 +330,7 @@ impl Standby {
             activity.followed_until_ms = Some(goal.time_ms.unwrap_or(journal.state().timeline.until_ms));
             return Ok(true);
         }
+
         let done = broker.store.written() - broker.store.begin();
         let message = format!("reading the archive: {} of {} MiB", done >> 20, (done + lacking) >> 20);
         if self.logged.elapsed() >= PROGRESS_INTERVAL {
@@ -335,12 +352,14 @@ impl Standby {
         let (broker, state) = (self.broker.clone(), journal.state());
         broker.archive_work.activity.lock().role = ArchiveRole::Restoring;
         serving::on_state(&broker, journal.group(), state);
+
         // Before the first snapshot there is nothing to restore, and the master has the whole log.
         let is_unfilled =
             until_ms.is_none() && state.timeline.snapshots.is_empty() && broker.store.is_empty_log();
         if !is_unfilled && !self.catch_up(journal, Goal { time_ms: until_ms, is_copy: false }).await? {
             return Ok(Next::Continue);
         }
+
         if self.claim_seen.as_ref().is_some_and(|(_, since)| since.elapsed() < Duration::from_millis(wait_ms))
         {
             let message = format!(
@@ -350,6 +369,7 @@ impl Standby {
             self.report(ArchiveRole::Restoring, ArchiveReason::Restoring, &message);
             return Ok(Next::Pause);
         }
+
         if !is_unfilled {
             blocking(|| adopt_epochs(&broker, state))?;
         }
@@ -375,6 +395,7 @@ pub(super) fn complete(broker: &Broker, may_have_lost: bool, edit: impl FnOnce(&
     if store.flushed_offset() < store.written() {
         return Err(Error::Local("the commit log cannot be flushed".to_owned()));
     }
+
     Ok(broker.archive.record.update(|saved| {
         edit(saved);
         saved.restored_end = may_have_lost.then(|| store.written());
@@ -385,6 +406,7 @@ pub(super) fn complete(broker: &Broker, may_have_lost: bool, edit: impl FnOnce(&
 fn adopt_epochs(broker: &Broker, state: &State) -> std::io::Result<()> {
     let store = &broker.store;
     let Some(term) = state.term().filter(|_| broker.failover.is_some()) else { return Ok(()) };
+
     // The master has acknowledged messages that are not archived yet.
     store.mark_unclean()?;
     // Without epochs, the join would discard the whole log. Epochs from an earlier claim stay valid.
@@ -393,5 +415,6 @@ fn adopt_epochs(broker: &Broker, state: &State) -> std::io::Result<()> {
             store.record_epoch(Epoch { epoch, begin }).map_err(std::io::Error::other)?;
         }
     }
+
     store.promise_epoch(term.epoch.max(store.epochs().promised)).map_err(std::io::Error::other)
 }

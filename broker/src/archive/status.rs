@@ -46,6 +46,7 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
     if is_serving && matches!(view, View::Off) {
         return None;
     }
+
     let store = &broker.store;
     let record = broker.archive.record();
     let is_master = is_serving && matches!(broker.role.current(), Role::Master(_));
@@ -61,6 +62,7 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
         groups: activity.groups.clone(),
         ..ArchiveStatus::default()
     };
+
     if let View::Known { state, .. } = &view {
         let timeline = &state.timeline;
         let restorable = target::restorable(state);
@@ -77,6 +79,7 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
             status.lag_bytes = Some(store.written().saturating_sub(timeline.end));
         }
     }
+
     let is_unfilled = is_master && status.restorable_to_ms.is_none();
     if let Some((reason, message)) = explain(broker, activity, lag, is_unfilled) {
         (status.reason, status.message) = (Some(reason), message);
@@ -98,6 +101,7 @@ fn explain(
         Error::Unavailable(_) | Error::Damaged(_) if !is_serving => since.elapsed() >= Duration::from_secs(1),
         _ => true,
     };
+
     match activity.failure.filter(is_lasting).map(|(e, _)| e).or(activity.damage) {
         Some(e @ Error::Local(_)) if !is_serving => {
             return Some((
@@ -109,6 +113,7 @@ fn explain(
         None if !is_serving => return activity.following,
         None => {}
     }
+
     let (reason, message) = if activity.is_handing_over {
         (ArchiveReason::HandingOver, "messages are rejected until the other site has taken over")
     } else if is_unfilled {

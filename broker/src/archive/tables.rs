@@ -32,6 +32,7 @@ pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables
         let modes = broker.request_modes.all().message_request_mode_map.into_values();
         let queues = store.topics().into_iter().flat_map(|(topic, _)| store.queues_of(&topic));
         let next_offsets = queues.map(|queue| (queue.topic.to_string(), queue.id, queue.next()));
+
         let tables = Tables {
             topics: topics
                 .filter(|topic| !broker.topics.system_names().contains(&topic.topic_name))
@@ -45,6 +46,7 @@ pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables
             next_offsets: next_offsets.filter(|(_, _, next)| *next > 0).collect(),
             retention: retention::retention(broker),
         };
+
         // Read last, so that no consumer offset or queue offset refers to a later record.
         let position = store.written();
         let begin = store.begin();
@@ -106,6 +108,7 @@ fn install_deletions(
     if let Some(from) = unknown.map(|(_, end)| end).min() {
         store.truncate_undoing(store.written(), from).map_err(io::Error::other)?;
     }
+
     drop_deleted(broker, dropped)
 }
 
@@ -115,6 +118,7 @@ pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
     let saved = broker.archive.record.get();
     let until_ms =
         if saved.restored_end == Some(log_end) { now_ms() + RESET_MS } else { saved.reset_until_ms };
+
     if now_ms() < until_ms {
         let reset = broker.metadata.change(broker, |changes| {
             for (key, queues) in broker.offsets.all().0 {
@@ -130,6 +134,7 @@ pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
             Err(e) => warn!("the reset of consumers to the restored offsets is not replicated yet: {e}"),
         }
     }
+
     if let Err(e) =
         broker.archive.record.update(|saved| (saved.restored_end, saved.reset_until_ms) = (None, until_ms))
     {

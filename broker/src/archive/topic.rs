@@ -68,6 +68,7 @@ pub fn on_request(broker: &Broker, r: &RestoreTopic<'_>) -> Result<TopicRestore,
         generation: broker.store.role_generation(),
     };
     check(broker, &order, &r.step)?;
+
     let restores = &broker.archive_work.restores;
     let mut jobs = restores.jobs.lock();
     jobs.retain(|_, job| job.order.generation == order.generation);
@@ -83,6 +84,7 @@ pub fn on_request(broker: &Broker, r: &RestoreTopic<'_>) -> Result<TopicRestore,
             return Err(rejected(format!("another restore into topic {} is running; wait for it", r.target)));
         }
     }
+
     // Polls are not audited, so they must not start anything.
     if r.step == "poll" {
         return Ok(TopicRestore::default());
@@ -94,6 +96,7 @@ pub fn on_request(broker: &Broker, r: &RestoreTopic<'_>) -> Result<TopicRestore,
     if jobs.values().filter(|job| job.is_running()).count() >= MAX_RUNNING {
         return Err(rejected(format!("{MAX_RUNNING} restores are running; wait for one of them")));
     }
+
     if jobs.len() >= MAX_JOBS {
         jobs.retain(|_, job| job.is_running());
     }
@@ -125,6 +128,7 @@ fn check(broker: &Broker, order: &Order, step: &str) -> Result<(), ResponseError
             "topic {DEFAULT_TOPIC} stores new MQTT messages, so it cannot be replaced; restore with --as NEW"
         )));
     }
+
     if !broker.is_master_in(order.generation) || broker.is_stopping() {
         return Err(ResponseError::no_longer_master());
     }
@@ -182,6 +186,7 @@ impl Job {
             if *is_stranded { stranded::send(&broker, &self).await } else { copy::copy(&broker, &self).await }
         };
         let result = result.await;
+
         let mut progress = self.progress.lock();
         progress.state = match result {
             Ok(state) => {
@@ -208,6 +213,7 @@ impl Job {
                 return Err(append_error(appended.failure.as_ref()).into());
             }
         }
+
         batch.clear();
         self.await_durable(broker, broker.store.written().saturating_sub(MAX_UNCONFIRMED_BYTES))
     }
@@ -218,6 +224,7 @@ impl Job {
         let master = broker.role.master();
         let began = Instant::now();
         store.request_flush(end);
+
         loop {
             let replicated = match broker.live.load().required_acks() {
                 members if members > 1 && master.confirmer().is_none() => master.confirmed_by(members),

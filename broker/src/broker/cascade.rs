@@ -28,6 +28,7 @@ impl Broker {
         revive::retry_topics(self, |_, of| of == topic)
             .iter()
             .try_for_each(|retry| self.delete_topic(retry))?;
+
         let mut queues = Vec::new();
         let mutate = |changes: &mut Vec<MetadataChange>| {
             let old = self.topics.get(topic);
@@ -48,12 +49,14 @@ impl Broker {
             }
             removed
         };
+
         // A failed POP checkpoint is ignored: the POP state of a deleted topic is never used.
         let removed = blocking(|| {
             self.pop.reset_with(self, Scope::Topic(topic), |_| self.metadata.change(self, mutate))
         });
         queues.iter().for_each(|queue| self.suspended_pulls.wake_all(queue));
         removed.map_err(ResponseError::failed)?;
+
         // Again, for offset commits that raced with the deletion.
         self.offsets.remove_topic(topic);
         self.changed.notify_one();
@@ -75,9 +78,11 @@ impl Broker {
             }
             Ok(())
         };
+
         if !clean_offset {
             return blocking(|| self.metadata.change(self, mutate)).map_err(ResponseError::failed);
         }
+
         // Delete the retry topics too. Without offsets, a recreated group would receive every old retry again.
         revive::retry_topics(self, |of, _| of == group)
             .iter()
@@ -90,12 +95,14 @@ impl Broker {
     /// Resets a group's offsets in a topic, even while its consumers are running. Durable on return.
     pub fn reset_offsets(&self, group: &str, topic: &str, queues: &Queues) -> Result<(), ResponseError> {
         limits::check_offsets(self, group, topic, queues.keys().copied())?;
+
         let key = offsets::key(topic, group);
         let mutate = |changes: &mut Vec<MetadataChange>| {
             self.offsets.reset(&key, queues);
             changes.push(MetadataChange::ResetOffsets { key: key.clone(), queues: queues.clone() });
             Ok(())
         };
+
         self.change_offsets(Scope::Queues(&key, queues), mutate)?;
         self.wake_pulls(&key, queues);
         blocking(|| self.offsets.persist(now_ms())).map_err(ResponseError::failed)

@@ -35,6 +35,7 @@ pub fn serve(
     if !must_wait(broker, frame.code(), &response) {
         return response;
     }
+
     let frame = OwnedFrame::of(frame);
     let _memory = broker.budgets.memory.reserve(frame.size())?;
     Ok(HandlerResult::suspend(Waiting { peer: peer.clone(), frame, _memory }))

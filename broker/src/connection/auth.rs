@@ -41,6 +41,7 @@ pub fn serve(
 ) -> Result<HandlerResult, ResponseError> {
     let code = RequestCode(frame.header.code);
     let from = source(broker, peer);
+
     let is_slave_request = matches!(
         code,
         RequestCode::EXCHANGE_BROKER_HA_INFO
@@ -55,8 +56,10 @@ pub fn serve(
     {
         broker.callers.heartbeats.lock().insert(peer.id, (identity.account.name.clone(), identity.from));
     }
+
     let audit = broker.access.audit(from, frame);
     let response = Request { broker, peer, frame }.authorize().and_then(|()| handle());
+
     // A request that waits for the archive is served again.
     if let Some(audit) = audit.filter(|_| response.is_ok() || !cold::has_missed()) {
         audit.finish(match &response {
@@ -96,6 +99,7 @@ pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Respons
             )));
         }
     }
+
     Ok(claims.pop())
 }
 

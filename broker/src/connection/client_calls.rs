@@ -70,6 +70,7 @@ impl Relay {
     ) -> Result<RelayedRequest, ResponseError> {
         let place = self.requests.reserve(1)?;
         let memory = self.memory.reserve(client.len())?;
+
         let mut inner = self.inner.lock();
         inner.last_opaque = inner.last_opaque.checked_add(1).unwrap_or(1);
         let opaque = inner.last_opaque;
@@ -80,6 +81,7 @@ impl Relay {
                 format!("{client} is not reading from its connection"),
             )
         })?;
+
         inner.in_flight.insert(
             opaque,
             InFlightRequest { client: connection, place, memory, ..InFlightRequest::default() },
@@ -95,12 +97,14 @@ impl Relay {
         else {
             return;
         };
+
         let bytes =
             in_flight.memory.amount() + frame.body.len() + frame.header.remark.as_deref().map_or(0, str::len);
         let resize = || self.memory.resize(&mut in_flight.memory, bytes);
         if let Err(error) = Tenant::scope(in_flight.place.tenant().cloned(), resize) {
             return in_flight.complete(Err(error));
         }
+
         let error = || {
             ResponseError::new(
                 ResponseCode(frame.header.code),
@@ -149,6 +153,7 @@ impl RelayedRequest {
         if let Some(response) = self.take() {
             return response;
         }
+
         let _ = tokio::time::timeout(RESPONSE_TIMEOUT, notify.notified()).await;
         self.take().unwrap_or_else(|| Err(self.timed_out()))
     }

@@ -92,10 +92,12 @@ impl Forwarder {
         {
             self.upstream.announce(frame, self.broker.access.authorizer.is_on());
         }
+
         if self.queued.is_empty() && self.enter() {
             return false;
         }
         let Some(need) = need(&self.broker, frame) else { return false };
+
         replies::record_requester(&self.broker, peer, frame);
         let frame = OwnedFrame::of(frame);
         self.queued_bytes += frame.size();
@@ -115,6 +117,7 @@ impl Forwarder {
         if let Some(response) = self.upstream.next_response() {
             return Some(response);
         }
+
         while !self.queued.is_empty() {
             let route = self.replica_state.borrow_and_update().route.clone();
             if self.enter() {
@@ -130,6 +133,7 @@ impl Forwarder {
                 self.upstream.forward(&master, &frame, received_at, self.broker.live.load().slave_timeout);
                 continue;
             }
+
             return self
                 .deadline()
                 .filter(|at| Instant::now() >= *at)
@@ -171,11 +175,13 @@ impl Forwarder {
             return;
         };
         self.peer_epoch = epoch as u64;
+
         if peer.tls.may_act_as_member() && auth::is_inner(&self.broker, peer, frame) {
             peer.addr = client.parse().unwrap_or(peer.addr);
             peer.socket_ip = source.and_then(|source| source.parse().ok()).unwrap_or(peer.socket_ip);
             return;
         }
+
         // A peer that is trusted to send a PROXY header may also set the address that is stored with messages.
         if peer.tls.may_act_as_member()
             && self.broker.config.limits.proxy_protocol_from.contains(peer.addr.ip())
@@ -209,6 +215,7 @@ impl Forwarder {
         if need == MasterNeed::Preferred {
             return Some(ForwardAction::Serve(frame));
         }
+
         let reason = match route {
             Route::Unavailable(reason) => reason,
             Route::Forward { address, .. } => format!("the master at {address} is unreachable"),

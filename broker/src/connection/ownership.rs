@@ -100,6 +100,7 @@ impl Request<'_> {
         let code = self.code();
         let Some(caller) = self.restricted_caller()? else { return Ok(()) };
         let require = |need| self.require_of(&caller, need);
+
         // Only half messages whose producer group is their topic are found by id.
         if code == RequestCode::END_TRANSACTION && offset == EndTransaction::BY_ID {
             return self.require_of(
@@ -107,18 +108,22 @@ impl Request<'_> {
                 Requirement::topic(&EndTransaction::decode(ext)?.producer_group, actions),
             );
         }
+
         // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
         let missing = || self.if_enforced(by_offset::missing(offset));
         let Ok(bytes) = by_offset::message(self.broker, offset) else { return missing() };
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return missing() };
+
         if code == RequestCode::CONSUMER_SEND_MSG_BACK {
             return require(Requirement::delivered(record.topic, &ext.get("group").unwrap_or_default()));
         }
+
         let record = Record { topic: real_topic(&record), ..record };
         // A pending record outlives its topic, whose name may have a new owner. Ending its transaction reveals nothing.
         if code != RequestCode::END_TRANSACTION && store.is_dropped(record.topic, offset as u64) {
             return missing();
         }
+
         if !retry_owner::is_ambiguous_pop_retry(&record) {
             return require(Requirement::topic(record.topic, actions));
         }

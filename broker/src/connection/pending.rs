@@ -215,6 +215,7 @@ impl PendingResponses {
         {
             meter.charge(Rate::ReceiveBytes, reply.body.len() as u64, Instant::now());
         }
+
         match result {
             Ok(HandlerResult::Ready(reply)) => self.reply(&caller, received_at, &reply, out),
             Ok(HandlerResult::Deferred(condition, reply)) => {
@@ -234,6 +235,7 @@ impl PendingResponses {
                     self.reset_if_recreated(pull);
                     pull.meter.clone_from(&meter);
                 }
+
                 let timeout = match &inner {
                     SuspendedRequest::Pull(pull) => pull.suspend,
                     SuspendedRequest::Other(other) => other.timeout(),
@@ -249,6 +251,7 @@ impl PendingResponses {
                     meter,
                     throttled_until: None,
                 };
+
                 let may_wait = waiter.may_wait(received_at) && self.suspended.len() < MAX_SUSPENDED;
                 if may_wait { self.suspend(waiter, out) } else { self.time_out(waiter, out) }
             }
@@ -264,6 +267,7 @@ impl PendingResponses {
         if self.recreated.is_stale_pull(queue, &pull.group.group_name, was_deleted) && pull.offset > 0 {
             pull.offset = pull_message::INVALID_OFFSET;
         }
+
         let bytes = (self.recreated.tracked() + self.redirects.tracked()) * TRACKED_PULL_BYTES;
         if bytes != self.tracking.amount() && broker.budgets.memory.resize(&mut self.tracking, bytes).is_err()
         {
@@ -304,6 +308,7 @@ impl PendingResponses {
         if let Some(flush) = condition.flush {
             self.broker.store.request_flush(flush.offset);
         }
+
         let for_slaves = inner.sends_for_slaves();
         if for_slaves > 0 {
             self.waiting_for_slaves += for_slaves;
@@ -319,14 +324,17 @@ impl PendingResponses {
             if out.len() >= MAX_OUTPUT_BYTES {
                 return true;
             }
+
             let watermarks = progress::watermarks(&self.broker, &mut self.flushed, &mut self.replicated);
             let Some((code, inner)) = self.deferred.pop(watermarks, Instant::now()) else { return false };
+
             let for_slaves = inner.sends_for_slaves();
             if for_slaves > 0 {
                 self.waiting_for_slaves -= for_slaves;
                 self.broker.waiting_for_slaves.fetch_sub(for_slaves, Ordering::Relaxed);
             }
             self.deferred_count -= inner.response_count();
+
             match inner {
                 DeferredResponse::Sends(batch) => self.respond_to_sends(batch, code, out),
                 DeferredResponse::Reply { caller, received_at, mut reply, .. } => {
@@ -350,6 +358,7 @@ impl PendingResponses {
             let stored = &stored[send.records.clone()];
             responses.respond(&SendReply { broker: &self.broker, address, send, stored }, out);
         }
+
         if sends.capacity() <= MAX_REUSED_CAPACITY && stored.capacity() <= MAX_REUSED_CAPACITY {
             sends.clear();
             stored.clear();
@@ -364,9 +373,11 @@ impl PendingResponses {
         if self.poll(&mut waiter, out) {
             return;
         }
+
         if waiter.tenant.is_some() && !std::mem::replace(&mut self.is_rechecked, true) {
             self.broker.callers.with_suspended.lock().insert(self.peer.id, self.peer.mailbox.clone());
         }
+
         let token = self.next_token;
         self.next_token += 1;
         let waker = WakeHandle::new(self.peer.id, token, self.peer.mailbox.clone());
@@ -388,6 +399,7 @@ impl PendingResponses {
             self.unregister(&mut waiter, token);
             return self.time_out(waiter, out);
         }
+
         // Poll again: data may have arrived, or the queue may have been deleted, before the wake handle was registered.
         if self.poll(&mut waiter, out) {
             self.unregister(&mut waiter, token);
@@ -402,6 +414,7 @@ impl PendingResponses {
         if waiter.check_throttled() {
             return false;
         }
+
         match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
                 self.try_pull(&waiter.caller, waiter.received_at, pull, true, out)
@@ -423,6 +436,7 @@ impl PendingResponses {
             let error = throttle::rejection(waiter.caller.code, &meter.reject(Rate::ReceiveBytes));
             return self.reject(&waiter.caller, &error, waiter.received_at, out);
         }
+
         match waiter.inner {
             SuspendedRequest::Pull(mut pull) => {
                 self.try_pull(&waiter.caller, waiter.received_at, &mut pull, false, out);
@@ -455,6 +469,7 @@ impl PendingResponses {
         let redirect = !self.broker.role.is_master()
             && self.redirects.allow(pull.queue.uid, &pull.group.group_name, pull.offset, now);
         let allowed = Allowed { wait: may_wait, redirect };
+
         let code = match pull_message::respond(&self.broker, caller, pull, allowed, &mut self.entries, out) {
             Outcome::NoMessages => return false,
             Outcome::NoMatch(next) => {
@@ -467,6 +482,7 @@ impl PendingResponses {
                 code
             }
         };
+
         record(&self.broker, caller.code, code, received_at.elapsed(), out.len() - before);
         true
     }
@@ -479,9 +495,11 @@ impl PendingResponses {
             if out.len() >= MAX_OUTPUT_BYTES {
                 return true;
             }
+
             self.deadlines.remove(&(deadline, token));
             let Some(mut waiter) = self.suspended.remove(&token) else { continue };
             self.unregister(&mut waiter, token);
+
             Tenant::scope(waiter.tenant.clone(), || match waiter.check_access(&self.broker) {
                 Err(denied) => self.reject(&waiter.caller, &denied, waiter.received_at, out),
                 Ok(()) if waiter.may_wait(Instant::now()) => self.suspend(waiter, out),
@@ -507,6 +525,7 @@ impl PendingResponses {
             }
             return;
         }
+
         let Some(waiter) = self.take_suspended(token) else { return };
         match waiter.check_access(&self.broker) {
             Ok(()) => Tenant::scope(waiter.tenant.clone(), || self.suspend(waiter, out)),
@@ -531,11 +550,13 @@ impl PendingResponses {
         let flush = deferred.waits_for_flush();
         let slaves = deferred.waits_for_slaves();
         let recount = slaves && deferred.waits_for_other_replica_count(broker.live.load().required_acks());
+
         let mut reports = pin!(recount.then(|| broker.role.master().progressed()));
         // Subscribe before reading the watermarks, or a slave's report in between would be missed.
         if let Some(reports) = reports.as_mut().as_pin_mut() {
             reports.enable();
         }
+
         let ack_deadline = if deferred.is_empty() {
             None
         } else {
@@ -544,6 +565,7 @@ impl PendingResponses {
         };
         let poll_deadline = deadlines.first().map(|(deadline, _)| *deadline);
         let timer = sleep_until(ack_deadline.into_iter().chain(poll_deadline).min());
+
         tokio::select! {
             () = timer => {}
             () = moved(flush.then_some(flushed)) => {}
@@ -609,6 +631,7 @@ impl<'a> SendResponder<'a> {
         if !caller.oneway {
             frame::encode(out, &caller.head(ResponseCode(self.sample.result), None), reply, b"");
         }
+
         if caller.code.0 != self.sample.request {
             self.count();
             self.sample.request = caller.code.0;

@@ -148,6 +148,7 @@ pub(crate) fn apply_ack_outcome(
         // lock renewal recreates it on the current master.
         return;
     }
+
     let carries_message = is_send(request) || is_reply(request);
     if carries_message && code == ResponseCode::SERVICE_NOT_AVAILABLE {
         let ResponseError { code, remark } = ResponseError::no_longer_master();
@@ -158,6 +159,7 @@ pub(crate) fn apply_ack_outcome(
         reply.code = code;
         return;
     }
+
     let warning = match code {
         ResponseCode::SUCCESS => return,
         ResponseCode::FLUSH_DISK_TIMEOUT => {
@@ -168,6 +170,7 @@ pub(crate) fn apply_ack_outcome(
         }
         _ => "too few slaves have it yet (inSyncReplicas, slaveTimeout): it may be lost if this broker fails",
     };
+
     // Keep the handler's own error code.
     if reply.code == ResponseCode::SUCCESS {
         let remark = format!("done, but {warning}; repeat the request to be sure");

@@ -33,6 +33,7 @@ pub async fn run(broker: Arc<Broker>) {
 fn revoke(broker: &Broker) {
     let authorizer = &broker.access.authorizer;
     broker.callers.with_suspended.lock().values().for_each(|mailbox| mailbox.token(RECHECK_TOKEN));
+
     // Locks go before members, so that the rebalance of the remaining members finds the queues free.
     for batch in broker.locks.revoked(authorizer) {
         // Only a master logs the change, and nothing may be appended during a switchover.
@@ -44,6 +45,7 @@ fn revoke(broker: &Broker) {
             None => broker.locks.unlock(&batch.consumer_group, &batch.client_id, batch.mq_set.into_iter()),
         }
     }
+
     broker.clients.revoke(authorizer, |group| broker.notifies_consumers(group));
     broker.lite.revoke(authorizer);
 }

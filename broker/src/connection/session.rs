@@ -100,6 +100,7 @@ impl BrokerSession {
         let Err(denied) = self.broker.access.authorize(&mut self.auth_cache, from, frame) else {
             return meter(&self.auth_cache).is_none() || self.admit_by_quota(frame, out);
         };
+
         // Denied requests also use the broker, so they are throttled too.
         if self.admit_by_quota(frame, out) {
             self.pending.reject(&Caller::of(frame), &denied.into(), Instant::now(), out);
@@ -111,6 +112,7 @@ impl BrokerSession {
     #[inline(never)]
     fn admit_by_quota(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
         let (Some(meter), now) = (meter(&self.auth_cache), Instant::now()) else { return true };
+
         // A member that forwards has already counted the client's connection.
         let is_forwarded = self.is_peer_forwarding();
         let connected = if is_forwarded { Ok(()) } else { self.throttle.connect(meter) };
@@ -118,6 +120,7 @@ impl BrokerSession {
             .inspect_err(|_| self.peer.mailbox.close())
             .and_then(|()| self.throttle.admit(meter, frame, is_forwarded, now));
         let Err(exceeded) = admitted else { return true };
+
         self.broker.access.on_over_quota(&exceeded, auth::source(&self.broker, &self.peer));
         self.pending.reject(&Caller::of(frame), &throttle::rejection(frame.code(), &exceeded), now, out);
         false
@@ -142,6 +145,7 @@ impl BrokerSession {
     fn dispatch(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
         // Append first, so that a request sees the messages sent before it.
         self.commit(out);
+
         let caller = Caller::of(frame);
         let received_at = Instant::now();
         let handle = || match caller.code {
@@ -150,6 +154,7 @@ impl BrokerSession {
             }
             _ => router::dispatch(&self.broker, &self.peer, &caller, frame),
         };
+
         let result = if is_reply(caller.code) {
             send_reply::send(&self.broker, &self.peer, self.is_peer_forwarding(), frame)
         } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
@@ -158,6 +163,7 @@ impl BrokerSession {
         } else {
             archive_wait::serve(&self.broker, &self.peer, frame, handle)
         };
+
         let tenant = throttle::returns_messages(caller.code).then(Tenant::current).flatten();
         let meter = tenant.filter(|tenant| !tenant.is_proxied).and_then(|tenant| tenant.meter);
         self.pending.respond_metered(caller, received_at, meter, result, out);
@@ -176,6 +182,7 @@ impl BrokerSession {
                 }
             }
         }
+
         self.on_read_end(out);
         out.len() >= MAX_BATCH_BYTES
     }
@@ -202,6 +209,7 @@ impl BrokerSession {
                 self.pending.respond(Caller::of(frame), received_at, result, out);
             }
         }
+
         if self.batch.bytes() > MAX_BATCH_BYTES {
             self.commit(out);
         }
@@ -237,12 +245,14 @@ impl BrokerSession {
             self.batch.clear();
             return;
         }
+
         let Appended { ack_condition, failure, stored } =
             append::append(&self.broker, &mut self.batch, received_at);
         let is_whole = stored == self.batch.len();
         self.stored.clear();
         self.stored
             .extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOT_STORED)));
+
         let mut responder = SendResponder::new(&self.broker, ResponseCode::SUCCESS, received_at);
         let mut sends = std::mem::take(&mut self.sends);
         let address = self.address;
@@ -261,6 +271,7 @@ impl BrokerSession {
             false
         });
         self.sends = sends;
+
         if let Some(ack_condition) = ack_condition.filter(|_| !self.sends.is_empty()) {
             let sends = std::mem::take(&mut self.sends);
             let stored = std::mem::take(&mut self.stored);
@@ -301,6 +312,7 @@ impl Session for BrokerSession {
         if self.broker.access.authorizer.is_on() && !self.admit(&frame, out) {
             return;
         }
+
         let is_send = is_send(RequestCode(frame.header.code));
         if is_send {
             self.producer_version = frame.header.version;
@@ -308,6 +320,7 @@ impl Session for BrokerSession {
         if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.intercept(&frame, &mut self.peer)) {
             return;
         }
+
         if is_send { self.on_send(&frame, out) } else { self.on_request(&frame, out) }
     }
 
@@ -337,6 +350,7 @@ impl Session for BrokerSession {
         if forwarder.is_none() && due.is_none() {
             return self.pending.progress().await;
         }
+
         tokio::select! {
             () = self.pending.progress() => {}
             // Boxed to keep this future small: it is created for every read, and these cases are rare.

@@ -23,6 +23,7 @@ pub fn of(
     if !broker.access.authorizer.is_on() {
         return None;
     }
+
     let from = auth::source(broker, peer);
     let (account, from) = match signer {
         Some(signer)
@@ -37,12 +38,14 @@ pub fn of(
             }
         },
     };
+
     let is_proxied = account.privilege == Privilege::Inner;
     let account = charged_account(broker, frame, account);
     // Administrators and the operator create the topics and groups of all tenants, so no share applies to them.
     if account.privilege >= Privilege::Super && requests::purpose(frame.code()) == Purpose::Provisioning {
         return None;
     }
+
     let holder = match account.privilege {
         Privilege::Inner => Caller::Member,
         _ => Caller::User(account.name.as_str().into()),

@@ -75,6 +75,7 @@ impl Throttle {
                 if self.uncharged == 0 { &[(Rate::Requests, 1)] } else { &[] }
             }
         };
+
         let may_reject = class != Quota::Essential;
         // Members forward one-way sends as two-way requests, and have already rejected the two-way ones over the quota.
         let is_oneway = frame.header.is_oneway() || (is_forwarded && class == Quota::Send);
@@ -85,12 +86,14 @@ impl Throttle {
         } else {
             MAX_HOLD.saturating_sub(now - self.read_at.unwrap_or(now))
         };
+
         if may_reject
             && let Some((rate, _)) = charges.iter().find(|(rate, _)| meter.delay(*rate, now) > max_delay)
         {
             self.pause(now, if is_oneway { max_delay } else { PAUSE_AFTER_REJECTION }, max_hold);
             return Err(meter.reject(*rate));
         }
+
         for &(rate, amount) in charges {
             meter.charge(rate, amount, now);
             self.pause(now, meter.delay(rate, now).min(max_delay), max_hold);

@@ -85,6 +85,7 @@ impl Budget {
         if amount == 0 && reservation.amount == 0 {
             return Ok(());
         }
+
         let Limit { name, value, used } = &*self.0;
         let tenant = Tenant::current();
         let (used, shares) = &mut *used.lock();
@@ -95,6 +96,7 @@ impl Budget {
                 "no room within {name}={value}{reason}; use fewer clients or raise {name}"
             ))
         })?;
+
         reservation.release(used, shares);
         *used += amount;
         tenant.iter().for_each(|tenant| shares.add(tenant.holder.clone(), amount));

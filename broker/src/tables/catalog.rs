@@ -54,6 +54,7 @@ impl Catalog {
     pub fn open(replica: Replica) -> Result<Catalog, LoadError> {
         let Replica { config, store, .. } = &replica;
         let dir = config.store_dir.join("config");
+
         let levels = config.delay_levels.last();
         let known = store.topics();
         // At least Java's 18 queues, plus any that may still hold messages of a removed delay level.
@@ -62,6 +63,7 @@ impl Catalog {
         let delay_queues = levels.max(existing).max(18) as i32;
         let system =
             topics::system_topics(&config.cluster, &config.name, config.default_queues, delay_queues);
+
         Ok(Catalog {
             topics: Topics::load(
                 &dir,
@@ -118,6 +120,7 @@ impl Catalog {
         if self.topics.get(name).is_none() {
             limits::check_topics(self, std::slice::from_ref(&topic))?;
         }
+
         let mutate = |changes: &mut Vec<MetadataChange>| {
             let (topic, created) = self.topics.put_if_absent(topic, now_ms())?;
             if created {
@@ -125,6 +128,7 @@ impl Catalog {
             }
             Ok(topic)
         };
+
         let created = blocking(|| self.metadata.change(self, mutate)).map_err(ResponseError::failed)?;
         self.changed.notify_one();
         Ok(created)
@@ -146,6 +150,7 @@ impl Catalog {
             // Only the master creates groups. Serve reads with the defaults until the group is replicated.
             return Ok(Some(Arc::new(groups::new_group(group))));
         }
+
         limits::check_groups(self, &[groups::new_group(group)])?;
         let mutate = |changes: &mut Vec<MetadataChange>| {
             let (group, created) = self.groups.get_or_create(group, now_ms())?;
@@ -154,6 +159,7 @@ impl Catalog {
             }
             Ok(group)
         };
+
         // If the disk is full, serve reads with the defaults. The group is created once there is space.
         Ok(Some(blocking(|| self.metadata.change(self, mutate)).unwrap_or_else(|e| {
             tracing::debug!(group, "cannot create the consumer group yet: {e}");
@@ -199,6 +205,7 @@ impl Catalog {
             group
         };
         limits::check_groups(self, &[edited()])?;
+
         let mutate = |changes: &mut Vec<MetadataChange>| {
             let group = edited();
             if self.groups.put(group.clone(), now_ms())? {

@@ -150,6 +150,7 @@ impl Clients {
             topics: Vec::new(),
             reservation: Reservation::default(),
         };
+
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
         let mut changed = false;
@@ -167,12 +168,14 @@ impl Clients {
                 inner.notify_members(&consumer.group_name);
             }
         }
+
         for producer in &data.producer_data_set {
             failure = inner
                 .register_producer(&self.budget, peer.id, &producer.group_name, member())
                 .err()
                 .or(failure);
         }
+
         failure.map_or(Ok(changed), Err)
     }
 
@@ -204,6 +207,7 @@ impl Clients {
             expired.push((*id, m.mailbox.clone()));
         }
         drop(inner);
+
         for (id, mailbox) in expired {
             self.closed(id, &notify);
             mailbox.close();
@@ -258,6 +262,7 @@ impl Clients {
             let via_proxy = proxied.into_iter().flat_map(|c| c.members.values());
             let via_proxy: BTreeMap<_, _> = via_proxy.map(|member| (&member.client_id, member)).collect();
             let members = direct.into_iter().flat_map(|c| c.members.values()).chain(via_proxy.into_values());
+
             Some(ConsumerConnection {
                 connection_set: members.map(|member| member.connection()).collect(),
                 consume_from_where: c.from_where,
@@ -290,6 +295,7 @@ impl Clients {
             remote_ip: member.addr.clone(),
             version: member.version,
         };
+
         let inner = self.inner.lock();
         let groups = inner
             .producers
@@ -315,6 +321,7 @@ impl Clients {
         if members.is_empty() {
             return SendOutcome::Forbidden;
         }
+
         let mut from_turn = members.iter().cycle().skip(turn % members.len()).take(members.len());
         if from_turn.any(|member| member.mailbox.send(&encode)) {
             SendOutcome::Sent
@@ -384,6 +391,7 @@ impl Inner {
         if consumers.is_empty() && producers.is_empty() {
             self.of_connection.remove(&connection);
         }
+
         if let Some(group) = producer_group {
             self.remove_producer(group, connection);
         }
@@ -416,6 +424,7 @@ impl Inner {
         if c.members.remove(&connection).is_none() {
             return;
         }
+
         let should_notify = c.message_model == MessageModel::Clustering && notify(group);
         if c.members.is_empty() {
             self.consumers.remove(group);
@@ -454,6 +463,7 @@ impl Consumers {
                 }
             }
         }
+
         let before = self.subscriptions.len();
         let wanted: HashSet<&str> = sent.iter().map(|s| s.topic.as_str()).collect();
         self.subscriptions.retain(|topic, _| wanted.contains(topic.as_str()));

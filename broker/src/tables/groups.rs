@@ -29,6 +29,7 @@ impl Groups {
         for name in names::SYSTEM_GROUPS {
             table.entry(name.to_owned()).or_insert_with(|| Arc::new(new_group(name)));
         }
+
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         Ok(Groups {
             usage: Usage::new(table.values().map(|group| Size::of_group(group))),
@@ -57,6 +58,7 @@ impl Groups {
         if groups.is_empty() {
             return Ok(());
         }
+
         let mut journal = self.journal.lock();
         journal.append(groups.iter().map(|group| (group.group_name.as_str(), Some(group))))?;
         self.extend(groups.into_iter().map(Arc::new));
@@ -108,6 +110,7 @@ impl Groups {
     pub fn remove(&self, group: &str, now_ms: i64) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         let Some(old) = self.get(group) else { return Ok(false) };
+
         journal.append::<SubscriptionGroupConfig>([(group, None)].into_iter())?;
         self.table.write().remove(group);
         self.usage.replace(group, Size::of_group(&old), Size::default());
@@ -136,6 +139,7 @@ impl Groups {
         let mut version = self.version.lock();
         *version = version.next(0, now_ms);
         drop(version);
+
         if journal.is_stale(self.len())
             && let Err(e) = journal.rewrite(&self.all().0)
         {

@@ -81,6 +81,7 @@ pub fn check_topics(catalog: &Catalog, topics: &[TopicConfig]) -> Result<(), Res
     topics.iter().try_for_each(|topic| {
         let old = catalog.topics.get(&topic.topic_name).as_deref().map(Size::of_topic).unwrap_or_default();
         growth = growth.plus(Size::of_topic(topic).minus(old));
+
         let name = format!("topic[{}]", topic.topic_name);
         Table::Topics.check_capacity(catalog, &name, || Some(held?.entries), growth.entries)?;
         Table::Queues.check_capacity(catalog, &name, || Some(held?.queues), growth.queues)?;
@@ -98,6 +99,7 @@ pub fn check_groups(catalog: &Catalog, groups: &[SubscriptionGroupConfig]) -> Re
     groups.iter().try_for_each(|group| {
         let old = catalog.groups.get(&group.group_name).as_deref().map(Size::of_group).unwrap_or_default();
         growth = growth.plus(Size::of_group(group).minus(old));
+
         let name = format!("group[{}]", group.group_name);
         Table::Groups.check_capacity(catalog, &name, || Some(held?.entries), growth.entries)?;
         check_attributes(catalog, &name, growth.bytes)
@@ -140,6 +142,7 @@ pub fn check_offsets(
     {
         return Ok(());
     }
+
     let missing = queues.filter(|queue| catalog.offsets.get(group, topic, *queue).is_none()).count();
     let held = || Tenant::share(group).map(|share| catalog.offsets.held(share));
     Table::Offsets.check_capacity(

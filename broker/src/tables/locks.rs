@@ -51,6 +51,7 @@ impl QueueLocks {
     ) -> Vec<MessageQueue> {
         let mut groups = self.groups.lock();
         let held = groups.entry(group.to_owned()).or_default();
+
         let mut locked = Vec::new();
         for queue in queues {
             let reservation = match held.get_mut(&queue) {
@@ -65,6 +66,7 @@ impl QueueLocks {
                 locked.push(queue);
             }
         }
+
         if held.is_empty() {
             groups.remove(group);
         }
@@ -74,6 +76,7 @@ impl QueueLocks {
     /// Returns the locks whose user may no longer renew them, by group and client.
     pub fn revoked(&self, authorizer: &Authorizer) -> Vec<LockBatch> {
         let (groups, mut batches) = (self.groups.lock(), HashMap::new());
+
         for (group, held) in groups.iter() {
             for (queue, Holder { client, reservation, .. }) in held {
                 if reservation
@@ -89,6 +92,7 @@ impl QueueLocks {
                 }
             }
         }
+
         batches.into_values().collect()
     }
 
@@ -116,6 +120,7 @@ impl QueueLocks {
                 held.remove(&queue);
             }
         }
+
         shrink(held);
         if held.is_empty() {
             groups.remove(group);

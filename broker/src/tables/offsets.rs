@@ -136,6 +136,7 @@ impl Offsets {
         if !self.is_resetting() {
             return None;
         }
+
         let mut inner = self.inner.lock();
         let target = inner.resets.on_pull(&key(topic, group), queue, offset);
         self.update_resetting(&inner);
@@ -252,11 +253,13 @@ impl Offsets {
             }
             inner.look_up(dirty)
         };
+
         let written = journal.append(changed.iter().map(|(k, v)| (k.as_str(), v.as_ref())));
         if written.is_err() {
             self.inner.lock().dirty.extend(changed.into_iter().map(|(k, _)| k));
             return written;
         }
+
         if journal.is_stale(self.inner.lock().table.len()) { journal.rewrite(&self.all().0) } else { Ok(()) }
     }
 }

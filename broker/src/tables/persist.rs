@@ -80,6 +80,7 @@ impl Journal {
         if valid_len < text.len() {
             tracing::warn!(path = %path.display(), "last line was not complete");
         }
+
         let mut table = BTreeMap::new();
         let mut lines = 0;
         for line in text[..valid_len].split_inclusive(|b| *b == b'\n') {
@@ -90,6 +91,7 @@ impl Journal {
                 Err(error) => return Err(LoadError::Damaged { path: path.to_owned(), line: lines, error }),
             }
         }
+
         let file = RealDisk.open(path, Create::IfMissing).map_err(fail)?;
         let end = Marker::open(&RealDisk, &end_path(path)).ok().map(|(marker, _)| marker);
         sync_directory(path).map_err(fail)?;
@@ -102,6 +104,7 @@ impl Journal {
             journal.write_end();
         }
         journal.truncate_partial().map_err(fail)?;
+
         // A broker must start even on a full disk, so a failed rewrite is left for later.
         if lines > table.len()
             && let Err(e) = journal.rewrite(&table)
@@ -125,12 +128,14 @@ impl Journal {
         if text.is_empty() {
             return Ok(());
         }
+
         self.truncate_partial()?;
         if let Err(e) = self.file.write_at(&text, self.valid_len).and_then(|()| self.file.sync()) {
             // If this fails too, the next append tries again before it writes.
             let _ = self.truncate_partial();
             return Err(e);
         }
+
         self.advance(&text);
         self.write_end();
         self.lines += lines;
@@ -165,8 +170,10 @@ impl Journal {
         for (k, v) in table {
             encode(k, Some(v), &mut text)?;
         }
+
         self.end.as_ref().map_or(Ok(()), reset_end)?;
         let file = disk::replace_without_dir_sync(&RealDisk, &self.path, &text)?;
+
         // The old file is unlinked, so switch appends to the new one even if a later step fails.
         (self.file, self.lines, self.valid_len, self.crc) = (file, table.len(), 0, Default::default());
         let synced = sync_directory(&self.path);
@@ -193,6 +200,7 @@ pub fn check(path: &Path) -> io::Result<Option<Damage>> {
         let Ok(line) = decode::<IgnoredAny, IgnoredAny>(line) else { return Ok(Some(Damage::Lines)) };
         has_checksums |= line.c.is_some();
     }
+
     // A file without any checksum was rewritten by an older release.
     let is_older = !has_checksums && text.contains(&b'\n');
     let [len, crc] =
@@ -205,6 +213,7 @@ pub fn check(path: &Path) -> io::Result<Option<Damage>> {
 pub fn salvage(path: &Path, backup: &Path) -> io::Result<()> {
     let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
     disk::replace(&RealDisk, backup, &text)?;
+
     reset_end(&Marker::open(&RealDisk, &end_path(path))?.0)?;
     let lines = whole_lines(&text).split_inclusive(|b| *b == b'\n');
     let intact: Vec<_> = lines.filter(|line| decode::<IgnoredAny, IgnoredAny>(line).is_ok()).collect();
@@ -217,6 +226,7 @@ fn encode<V: Serialize>(key: &str, value: Option<&V>, out: &mut Vec<u8>) -> io::
     serde_json::to_writer(&mut *out, key)?;
     out.extend(br#","v":"#);
     serde_json::to_writer(&mut *out, &value)?;
+
     let crc = crc32fast::hash(&out[begin..]);
     out.extend([CHECKSUM, format!("{crc}}}\n").as_bytes()].concat());
     Ok(())

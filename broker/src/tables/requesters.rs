@@ -51,12 +51,14 @@ impl Requesters {
         if client.len() > MAX_CLIENT_ID {
             return;
         }
+
         let mut inner = self.0.lock();
         let proof = match inner.of_connection.get(&peer.id) {
             Some((id, had)) if id == client => proof.max(*had),
             Some((_, had)) if *had > proof => return,
             _ => proof,
         };
+
         let claim = Claim { connection: peer.id, mailbox: peer.mailbox.clone(), user };
         inner.forget(peer.id);
         inner.of_connection.insert(peer.id, (client.to_owned(), proof));

@@ -44,6 +44,7 @@ impl Resets {
             self.end(key, |q, _| q == queue);
             return None;
         }
+
         reset.redirects_left -= 1;
         Some(reset.offset)
     }

@@ -74,6 +74,7 @@ impl Tenant {
         if authorizer.mode() != Mode::Enforce || self.is_proxied {
             return Ok(());
         }
+
         let Caller::User(name) = &self.holder else { return Err(AccessDenied::unsigned()) };
         let account = authorizer.enabled_account(name)?;
         let topics = topics.into_iter().map(|topic| Requirement::topic(topic, Actions::SUB));

@@ -90,6 +90,7 @@ impl Topics {
         let (journal, stored) = Journal::open::<TopicConfig>(&dir.join("topics.jsonl"))?;
         let names = system.iter().map(|t| t.topic_name.clone()).collect();
         let mut table: HashMap<_, _> = stored.into_iter().map(|(k, v)| (k, Arc::new(v))).collect();
+
         // A release that does not know a hidden topic creates a configuration for its records.
         table.retain(|name, _| !names::HIDDEN_TOPICS.contains(&name.as_str()));
         for topic in system {
@@ -98,6 +99,7 @@ impl Topics {
         if let Some(topic) = initial {
             table.entry(topic.topic_name.clone()).or_insert_with(|| Arc::new(topic));
         }
+
         Ok(Topics {
             usage: Usage::new(table.values().map(|topic| Size::of_topic(topic))),
             table: RwLock::new(table),
@@ -143,8 +145,10 @@ impl Topics {
         if topics.is_empty() {
             return Ok(());
         }
+
         let mut journal = self.journal.lock();
         journal.append(topics.iter().map(|topic| (topic.topic_name.as_str(), Some(topic))))?;
+
         let names: Vec<String> = topics.iter().map(|topic| topic.topic_name.clone()).collect();
         self.extend(topics.into_iter().map(Arc::new));
         self.changed(names, now_ms);
@@ -194,6 +198,7 @@ impl Topics {
         let mut journal = self.journal.lock();
         let Some(old) = self.table.write().remove(topic) else { return Ok(false) };
         self.changed([topic.to_owned()], now_ms);
+
         // Messages first: a crash in between leaves an empty topic, never one that shows old messages again.
         let removed =
             drop_messages().and_then(|()| journal.append::<TopicConfig>([(topic, None)].into_iter()));
@@ -202,6 +207,7 @@ impl Topics {
             self.changed([topic.to_owned()], now_ms);
             return Err(e);
         }
+
         self.usage.replace(topic, Size::of_topic(&old), Size::default());
         self.compact_if_stale(&mut journal);
         Ok(true)
@@ -228,6 +234,7 @@ impl Topics {
         let mut version = self.version.lock();
         *version = version.next(0, now_ms);
         let generation = self.generation.fetch_add(1, Ordering::AcqRel) + 1;
+
         let mut recent = self.recent.lock();
         for name in names {
             if recent.changes.len() == MAX_RECENT {
@@ -259,6 +266,7 @@ impl Topics {
         let version = *locked;
         let generation = self.generation();
         drop(locked);
+
         let mut topics: Vec<_> = self.table.read().values().cloned().collect();
         topics.sort_unstable_by(|a, b| a.topic_name.cmp(&b.topic_name));
         Snapshot { generation, version, topics, deleted: None }
@@ -275,6 +283,7 @@ impl Topics {
         if since < recent.evicted_up_to {
             return None;
         }
+
         let later = recent.changes.iter().rev().take_while(|(generation, _)| *generation > since);
         let mut topics = Vec::new();
         let mut deleted = Vec::new();

@@ -98,12 +98,14 @@ impl Usage {
             held.extend((rest.entries > 0).then(|| (previous.clone(), rest)));
             (old, holder) = (size, holder.or(Some(previous)));
         }
+
         if let Some(holder) = holder.filter(|_| new.entries > 0) {
             // The store keeps the queues of a topic that shrinks.
             new.queues = new.queues.max(old.queues);
             held.entry(holder.clone()).and_modify(|size| *size = size.plus(new)).or_insert(new);
             charged.insert(name.to_owned(), (holder, new));
         }
+
         *total = total.minus(old).plus(new);
     }
 }

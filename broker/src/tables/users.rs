@@ -50,6 +50,7 @@ impl Users {
             locked: AtomicUsize::new(0),
             waiting: Mutex::default(),
         };
+
         users.publish();
         Ok(users)
     }
@@ -92,6 +93,7 @@ impl Users {
                 "all users and ACLs would take more than {MAX_TABLE} bytes; delete some first"
             ));
         }
+
         let administrator = |user: &StoredUser| user.as_administrator(&self.cluster).as_ref().map(size);
         let others =
             || table.values().filter(|other| other.name != *name).filter_map(administrator).sum::<usize>();
@@ -112,10 +114,12 @@ impl Users {
         if old == new {
             return Ok(false);
         }
+
         if journal.is_stale(self.table.read().len()) {
             journal.rewrite(&self.table.read())?;
         }
         journal.append([(name, new.as_ref())].into_iter())?;
+
         if let Some(user) = &new {
             self.access.authorizer.put_account(user.account(&keys));
             self.table.write().insert(name.to_owned(), user.clone());
@@ -123,11 +127,13 @@ impl Users {
             self.access.authorizer.remove_account(name);
             self.table.write().remove(name);
         }
+
         self.bytes.fetch_add(new.as_ref().map_or(0, size), Ordering::Relaxed);
         self.bytes.fetch_sub(old.as_ref().map_or(0, size), Ordering::Relaxed);
         if old.iter().chain(&new).any(|user| is_locked(user, &keys)) {
             self.count_locked(&keys);
         }
+
         self.wake();
         Ok(old.iter().chain(&new).any(|user| user.as_administrator(&self.cluster).is_some()))
     }

@@ -21,6 +21,7 @@ impl Standby {
         if !location.is_set() {
             return Ok(true);
         }
+
         let name = self.broker.config.name.clone();
         let journal = self.read(&location, &name).await?;
         match journal.state().ownership() {
@@ -46,6 +47,7 @@ impl Standby {
             let why = "the copy from an archive is not complete; set restore.from again, or delete this broker's volume";
             return Err(Error::NotRestorable(why.to_owned()));
         }
+
         if self.location != settings.source || self.groups.is_empty() {
             self.read(&settings.source, &broker.config.name).await?;
         }
@@ -54,6 +56,7 @@ impl Standby {
         if let Some(current) = journal.state().ownership() {
             claim::check_segments(&current.claim, broker.config.segment_bytes)?;
         }
+
         broker.archive.record.update(|saved| saved.copy = CopyProgress::Running)?;
         self.follower.history_ms = i64::from(broker.live.load().file_reserved_hours) * 3_600_000;
         if !self.catch_up(&journal, Goal { time_ms: settings.restore_ms, is_copy: true }).await? {
@@ -74,6 +77,7 @@ fn source_group(name: &str, groups: &[String], url: &str) -> Result<String> {
             groups.iter().filter(|group| number(group).is_some() && number(group) == number(name)).collect()
         }
     };
+
     match same[..] {
         [only] => Ok(only.clone()),
         _ if groups.is_empty() => {

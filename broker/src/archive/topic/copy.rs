@@ -52,6 +52,7 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
             "{topic} is a parent of lite topics; restore a copy of the cluster instead"
         )));
     }
+
     job.progress.lock().time_ms = Some(past.time_ms);
     let opened = TopicConfig { topic_name: target.clone(), ..config };
     let mut closed = TopicConfig { perm: 0, ..opened.clone() };
@@ -76,6 +77,7 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
                 vacant.or_insert(Copied { existing: queue.next(), queue, count: 0, source_end: 0 })
             }
         };
+
         (copied.count, copied.source_end) = (copied.count + 1, record.queue_offset + 1);
         job.progress.lock().messages += 1;
         if copied.count > copied.existing {
@@ -87,15 +89,18 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
                 return Err(changed(target).into());
             }
         }
+
         if batch.bytes() >= BATCH_BYTES {
             check_unchanged(broker, &closed)?;
             job.store(broker, &mut batch)?;
         }
         Ok(())
     };
+
     past.messages(broker, job, &mut on_record).await?;
     check_unchanged(broker, &closed)?;
     job.store(broker, &mut batch)?;
+
     let count = |id: u32| queues.get(&(id as i32)).map_or(0, |copied| copied.count);
     if broker.store.queues_of(target).iter().any(|queue| queue.next() != count(queue.id)) {
         return Err(changed(target).into());
@@ -107,6 +112,7 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
         broker.reset_offsets(group, target, &offsets.iter().map(shift).collect())?;
         job.progress.lock().consumer_groups += 1;
     }
+
     job.await_durable(broker, broker.store.written())?;
     *job.copied.lock() = Some((closed, opened));
     Ok(RestoreState::Copied)

@@ -62,6 +62,7 @@ pub async fn find(broker: &Broker, job: &Job) -> Result<Past, Failure> {
         let past = read(broker, job, &group, target::find(&group, &state, Some(time_ms)).await?).await?;
         return Ok(Past { time_ms, ..past });
     }
+
     let (group, state) = view(broker)?;
     let mut deleted_at = broker.store.dropped().get(topic).copied();
     // The store forgets a deletion with its segment.
@@ -71,6 +72,7 @@ pub async fn find(broker: &Broker, job: &Job) -> Result<Past, Failure> {
         }
         deleted_at = Tables::read(&group, snapshot).await?.dropped.remove(topic);
     }
+
     while let Some(end) = deleted_at {
         let state = await_upload(broker, end).await?;
         let too_old =
@@ -111,10 +113,12 @@ async fn read(broker: &Broker, job: &Job, group: &Group, target: Target<'_>) -> 
         time_ms: snapshot.time_ms,
         ..Past::default()
     };
+
     tables.topics.into_iter().for_each(|config| past.apply(topic, Change::PutTopic(config)));
     for (key, queues) in tables.offsets {
         past.apply(topic, Change::Offsets { key, queues: Some(queues) });
     }
+
     let mut on_record = |record: &Record<'_>| {
         past.time_ms = past.time_ms.max(record.store_timestamp);
         if record.topic == METADATA_TOPIC {
@@ -136,11 +140,13 @@ impl Past {
         let on_disk = timeline.extents.iter().find(|extent| extent.to > self.log.start);
         let retained_ms = retained_from(self.time_ms, self.retention_hours);
         let from_ms = on_disk.map_or(retained_ms, |first| first.first_ms.min(retained_ms));
+
         // The reader takes the queues as they are at the end of its last pack.
         timeline.extents.retain(|extent| extent.pack.is_some() && extent.to <= self.log.end);
         let first = timeline.begin();
         let packed = timeline.extents.last().map_or(0, |last| last.to);
         let deleted_at = self.dropped_at.unwrap_or(0);
+
         // After a gap, the packs may be of a topic that was deleted since.
         if packed >= self.log.start && packed > deleted_at {
             let state = State { timeline, ..State::default() };
@@ -149,6 +155,7 @@ impl Past {
             let scope = Scope { topic: topic.as_str().into(), from_ms, deleted_at };
             self.read_packs(job, (&reader, &scope), first..packed, each).await?;
         }
+
         let mut of_topic = |record: &Record<'_>| if record.topic == topic { each(record) } else { Ok(()) };
         let rest = self.log.start.max(deleted_at).max(packed)..self.log.end;
         scan(broker, job, self.timeline, rest, &mut of_topic).await
@@ -164,6 +171,7 @@ impl Past {
     ) -> Result<(), Failure> {
         let (before, queues) = (job.progress.lock().read_bytes, u64::from(self.queues));
         job.progress.lock().total_bytes = before + range.end - range.start;
+
         for queue in 0..self.queues {
             let mut offset = 0;
             let mut blocks = 0;
@@ -174,6 +182,7 @@ impl Past {
                     reached = record.physical_offset as u64;
                     each(&record)?;
                 }
+
                 done += reached.saturating_sub(range.start);
                 job.progress.lock().read_bytes = before + done / queues;
                 if blocks % READ_AHEAD == 0 {
@@ -182,6 +191,7 @@ impl Past {
                 (offset, blocks) = (records.offsets.end, blocks + 1);
             }
         }
+
         job.progress.lock().read_bytes = before + range.end - range.start;
         Ok(())
     }
@@ -201,6 +211,7 @@ impl Past {
             Change::ResetOffsets { key, queues } => (key, Some(queues)),
             _ => return,
         };
+
         let Some(group) = key.strip_prefix(topic).and_then(|rest| rest.strip_prefix('@')) else { return };
         match queues {
             Some(queues) => self.offsets.entry(group.to_owned()).or_default().extend(queues),
@@ -229,6 +240,7 @@ async fn scan(
         let timeline = state.timelines().find(|known| known.id == timeline).ok_or_else(expired)?;
         let extent = timeline.extents.get(timeline.extents.partition_point(|extent| extent.to <= at));
         let to = extent.map_or(range.end, |extent| extent.to.min(range.end));
+
         let mut failure = None;
         let mut sink = |_, bytes: &[u8]| {
             job.progress.lock().read_bytes += bytes.len() as u64;
@@ -237,6 +249,7 @@ async fn scan(
         };
         reader::read_log(&group, timeline, at..to, &mut sink).await?;
         failure.map_or(Ok(()), Err)?;
+
         job.await_durable(broker, 0)?;
         at = to;
     }

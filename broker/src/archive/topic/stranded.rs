@@ -30,6 +30,7 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
     let group = view(broker)?.0;
     let objects = stranded::list(&group).await?;
     job.progress.lock().total_bytes = objects.iter().map(|object| object.bytes).sum();
+
     let mut seen = HashSet::new();
     let mut pending = Vec::new();
     for object in objects {
@@ -49,6 +50,7 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
                 );
                 return Err(Failure(why));
             }
+
             if is_pending {
                 pending.extend(properties::get(record.properties, names::UNIQ_KEY).map(str::to_owned))
             } else {
@@ -57,6 +59,7 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
         }
         job.progress.lock().read_bytes += object.bytes;
     }
+
     pending.sort_unstable();
     pending.dedup();
     // Some became ordinary messages before the site was displaced.
@@ -68,6 +71,7 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
             progress.pending_ids.truncate(MAX_PENDING_IDS);
         }
     }
+
     job.await_durable(broker, broker.store.written())?;
     Ok(if seen.is_empty() { RestoreState::Absent } else { RestoreState::Done })
 }
@@ -87,6 +91,7 @@ fn send_one(broker: &Broker, job: &Job, record: &Record<'_>) -> Result<(), Failu
     let config = config.ok_or_else(|| {
         Failure(format!("topic {target} must exist, be writable and not be a parent of lite topics; create it, or use --as"))
     })?;
+
     // A message of a batch may have no unique key. It gets one that is the same on every run.
     let derived = format!("{:016X}{:016X}", record.store_timestamp, record.physical_offset);
     let own = properties::get(record.properties, names::UNIQ_KEY);
@@ -99,12 +104,14 @@ fn send_one(broker: &Broker, job: &Job, record: &Record<'_>) -> Result<(), Failu
         job.progress.lock().unchecked += 1;
         return Ok(());
     }
+
     let with_key = own.is_none().then(|| properties::with(record.properties, names::UNIQ_KEY, &derived));
     let properties = with_key.as_deref().unwrap_or(record.properties);
     let id = record.queue_id as u32 % config.write_queue_nums as u32;
     let mut batch = Batch::default();
     let queue = broker.store.queue_or_create(target, id).ok_or_else(|| append_error(None))?;
     push(&mut batch, queue, &NewRecord { properties, ..restored(broker, record, target, id) });
+
     job.store(broker, &mut batch)?;
     job.progress.lock().messages += 1;
     Ok(())

@@ -29,6 +29,7 @@ pub(super) fn announce(master: &Client, frame: &OwnedFrame, may_be_signed: bool)
             body = heartbeat.encode();
         }
     }
+
     drop(master.start_verbatim(code, &request.header.ext, &body, FORWARD_TIMEOUT));
 }
 

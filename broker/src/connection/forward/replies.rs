@@ -33,6 +33,7 @@ pub(super) fn master_request_handler(broker: Arc<Broker>, client: Arc<Mailbox>) 
         if request.code() != RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT {
             return;
         }
+
         match push(&broker, &request) {
             Ok(relayed) => {
                 drop(tokio::spawn(async move { respond(request, relayed.response().await.err()) }))

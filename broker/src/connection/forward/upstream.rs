@@ -91,9 +91,11 @@ impl Upstream {
         if self.epoch != epoch {
             (self.epoch, self.client, self.connecting) = (epoch, None, JoinSet::new());
         }
+
         if let Some(connected) = self.connecting.try_join_next() {
             self.on_connected(connected.ok().flatten());
         }
+
         self.client.take_if(|client| client.is_lost() || client.is_outdated());
         if self.client.is_none() && self.connecting.is_empty() {
             self.connecting.spawn(connect(address.to_owned(), epoch, client, source, self.options.clone()));
@@ -110,6 +112,7 @@ impl Upstream {
         // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
         // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
         let call = master.start_verbatim(caller.code, &request.header.ext, request.body, FORWARD_TIMEOUT);
+
         let mut replica_state = self.replica_state.clone();
         let sent_epoch = self.epoch;
         let replaced = async move {
@@ -118,6 +121,7 @@ impl Upstream {
                 .await;
             sleep(grace.saturating_sub(received_at.elapsed())).await;
         };
+
         self.bytes += size;
         self.calls.spawn(async move {
             let result = tokio::select! {
@@ -168,6 +172,7 @@ async fn connect(
         sleep(RECONNECT_DELAY).await;
         return None;
     };
+
     let introduction = ForwardedFor {
         client: client.to_string().into(),
         source: Some(source.to_string().into()),

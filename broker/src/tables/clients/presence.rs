@@ -36,6 +36,7 @@ impl PresenceTable {
         if now_ms - self.purged_ms >= RETENTION_MS {
             self.purge(now_ms);
         }
+
         for (client, presence) in report.clients.iter_mut().filter(|(id, _)| id.len() <= MAX_CLIENT_ID) {
             if self.clients.len() < MAX_CLIENTS || self.clients.contains_key(client) {
                 let entry = self.clients.entry(client.clone()).or_default();
@@ -54,6 +55,7 @@ impl PresenceTable {
                  look for an application that creates a client per request"
             );
         }
+
         self.clients.retain(|_, entry| now_ms - entry.named_ms < RETENTION_MS);
         self.purged_ms = now_ms;
     }

@@ -40,6 +40,7 @@ impl Clients {
         let (mut proxied, mut direct) = (self.proxied.lock(), self.inner.lock());
         let Proxied { consumers, numbers, issued } = &mut *proxied;
         let numbers = numbers.entry(peer.id).or_default();
+
         if *changes == ProxiedClients::default() {
             let producers = direct.producers.values_mut().flat_map(HashMap::values_mut);
             producers.filter(|member| member.peer == peer.id).for_each(|member| member.last_seen = now);
@@ -47,6 +48,7 @@ impl Clients {
         for number in changes.left.iter().filter_map(|id| numbers.remove(id)) {
             remove([consumers, &mut direct], number);
         }
+
         for ProxiedClient { connection, consumer, producer_groups } in &changes.joined {
             check_id(&connection.client_id)?;
             if let Some(number) = numbers.remove(&connection.client_id) {
@@ -56,6 +58,7 @@ impl Clients {
                 let remark = format!("a proxy may have {MAX_PER_PROXY} clients; add proxies");
                 return Err(ResponseError::busy(remark));
             }
+
             *issued += 1;
             let number = u64::MAX - *issued;
             numbers.insert(connection.client_id.clone(), number);
@@ -70,6 +73,7 @@ impl Clients {
                 topics: Vec::new(),
                 reservation: Reservation::default(),
             };
+
             for group in producer_groups {
                 direct.register_producer(&self.proxied_budget, number, group, member())?;
             }

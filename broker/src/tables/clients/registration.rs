@@ -20,6 +20,7 @@ impl Clients {
     pub fn revoke(&self, authorizer: &Authorizer, notify: impl Fn(&str) -> bool) {
         let groups = Vec::from_iter(self.inner.lock().consumers.keys().cloned());
         groups.iter().for_each(|group| self.revoke_consumers(authorizer, group, &notify));
+
         let (mut inner, mut producers) = (self.inner.lock(), Vec::new());
         for (group, members) in &inner.producers {
             producers
@@ -59,6 +60,7 @@ impl Inner {
             let bytes = known.reservation.amount();
             return budget.resize(&mut known.reservation, bytes).map(|()| (false, false));
         }
+
         member.topics = sent.iter().map(|subscription| subscription.topic.clone()).collect();
         let joining = member.renew_or_reserve(budget, name, known)?;
         let group = self.consumers.entry(name.clone()).or_insert_with(|| Consumers {
@@ -69,6 +71,7 @@ impl Inner {
             members: HashMap::new(),
             reservation: Reservation::default(),
         });
+
         let bytes = group.bytes_with(sent);
         if let Err(error) = budget.resize(&mut group.reservation, bytes) {
             if group.members.is_empty() {
@@ -76,6 +79,7 @@ impl Inner {
             }
             return Err(error);
         }
+
         group.consume_type = data.consume_type;
         group.message_model = data.message_model;
         group.from_where = data.consume_from_where;
@@ -117,6 +121,7 @@ impl Member {
         let Some(known) = known else {
             return Ok(Some(Box::new(Member { reservation: budget.reserve(bytes)?, ..self })));
         };
+
         // A member that cannot grow must not expire.
         known.last_seen = self.last_seen;
         budget.resize(&mut known.reservation, bytes)?;

@@ -43,6 +43,7 @@ impl Table {
             self.insert(key.to_owned(), Queues::from([(queue, offset)]));
             return true;
         };
+
         let before = queues.insert(queue, offset);
         if before.is_none() {
             self.count.fetch_add(1, Relaxed);
@@ -58,6 +59,7 @@ impl Table {
             self.by_topic.insert((topic.into(), group.into()));
             self.by_group.insert((group.into(), topic.into()));
         }
+
         self.count.fetch_add(queues.len(), Relaxed);
         let holder = Tenant::holder_of_new(group_of(&key));
         self.shares.add(holder, queues.len());
