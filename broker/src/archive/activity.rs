@@ -64,7 +64,7 @@ impl Activity {
         if self.following != next {
             info!("{message}");
         }
-        (self.role, self.following) = (role, next);
+        self.role = role;
+        self.following = next;
     }
 }
-

@@ -15,11 +15,13 @@ use archive::Error;
 use archive::pack::{Cache, Reader};
 use parking_lot::Mutex;
 use store::Queue;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::View;
 use crate::connection::error::ResponseError;
 use crate::connection::wake::WakeHandle;
+use crate::reads::long_polling::SuspendedPulls;
 use crate::replica::Replica;
 use crate::settings::config::Config;
 
@@ -173,7 +175,8 @@ where
         }
     }
 
-    let (key, mut searches) = (format!("{question:?}"), fetches.searches.lock());
+    let key = format!("{question:?}");
+    let mut searches = fetches.searches.lock();
     match searches.get(&key).map(|running| running.result.clone()) {
         Some(Some(result)) => return result?.downcast_ref().cloned().ok_or(Miss::Pending),
         Some(None) => {}
@@ -182,43 +185,68 @@ where
             && searches.values().filter(|running| running.is_long).count() >= MAX_LONG_SEARCHES => {}
         None => {
             searches.insert(key.clone(), Running { is_long, result: None });
-            let fetches = fetches.clone();
-            let pulls = replica.suspended_pulls.clone();
-            let search = reader.map(search);
-            let queue = if let Search::Queue(queue) = kind { Some(queue.clone()) } else { None };
-            replica.archive.runtime().spawn(async move {
-                let wake = || {
-                    queue.iter().for_each(|queue| pulls.wake_all(queue));
-                    let waiters = std::mem::take(&mut *fetches.waiters.lock());
-                    waiters.values().for_each(WakeHandle::wake);
-                };
-                let result = match search {
-                    Some(search) => timeout(SEARCH_TIMEOUT, search).await.ok(),
-                    None => None,
-                };
-                let result = result.filter(|result| !matches!(result, Err(Error::Unavailable(_))));
-                fetches.is_unavailable.store(result.is_none(), Relaxed);
-
-                match result {
-                    None => drop(timeout(RETRY_DELAY, views.changed()).await),
-                    Some(Ok(_)) if !is_long => {}
-                    Some(result) => {
-                        let kept =
-                            result.map(|found| Arc::new(found) as _).map_err(|e| Miss::Failed(e.to_string()));
-                        fetches.searches.lock().insert(key.clone(), Running { is_long, result: Some(kept) });
-                        wake();
-                        sleep(RESULT_LIFETIME).await;
-                    }
-                }
-
-                fetches.searches.lock().remove(&key);
-                if is_awaited {
-                    wake();
-                }
-            });
+            let task = SearchTask {
+                key,
+                is_long,
+                is_awaited,
+                queue: if let Search::Queue(queue) = kind { Some(queue.clone()) } else { None },
+                fetches: fetches.clone(),
+                pulls: replica.suspended_pulls.clone(),
+                views,
+            };
+            replica.archive.runtime().spawn(task.run(reader.map(search)));
         }
     }
 
     MISSED.set(MISSED.get() || is_awaited);
     Err(Miss::Pending)
+}
+
+/// A search on the archive's threads, with what it needs to wake the requests that wait for it.
+struct SearchTask {
+    key: String,
+    is_long: bool,
+    is_awaited: bool,
+    queue: Option<Arc<Queue>>,
+    fetches: Arc<Fetches>,
+    pulls: Arc<SuspendedPulls>,
+    views: watch::Receiver<View>,
+}
+
+impl SearchTask {
+    /// There is no `search` while the known packs do not reach the local log. That counts as unavailable storage.
+    async fn run<T: Send + Sync + 'static>(
+        mut self,
+        search: Option<impl Future<Output = archive::Result<T>>>,
+    ) {
+        let result = match search {
+            Some(search) => timeout(SEARCH_TIMEOUT, search).await.ok(),
+            None => None,
+        };
+        let result = result.filter(|result| !matches!(result, Err(Error::Unavailable(_))));
+        self.fetches.is_unavailable.store(result.is_none(), Relaxed);
+
+        match result {
+            None => drop(timeout(RETRY_DELAY, self.views.changed()).await),
+            Some(Ok(_)) if !self.is_long => {}
+            Some(result) => {
+                let kept = result.map(|found| Arc::new(found) as _).map_err(|e| Miss::Failed(e.to_string()));
+                let running = Running { is_long: self.is_long, result: Some(kept) };
+                self.fetches.searches.lock().insert(self.key.clone(), running);
+                self.wake();
+                sleep(RESULT_LIFETIME).await;
+            }
+        }
+
+        self.fetches.searches.lock().remove(&self.key);
+        if self.is_awaited {
+            self.wake();
+        }
+    }
+
+    fn wake(&self) {
+        self.queue.iter().for_each(|queue| self.pulls.wake_all(queue));
+        let waiters = std::mem::take(&mut *self.fetches.waiters.lock());
+        waiters.values().for_each(WakeHandle::wake);
+    }
 }

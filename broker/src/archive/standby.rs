@@ -189,25 +189,16 @@ impl Standby {
         }
 
         let mut journal = self.read(&settings.location, &broker.config.name).await?;
-        let (me, state) = (serving::identity(&broker), journal.state().clone());
+        let me = serving::identity(&broker);
+        let state = journal.state().clone();
         let decision = claim::decide_following(&state, &saved.record, &me, broker.store.is_empty_log())?;
         let Some(current) = state.ownership() else {
-            if decision == Following::Begin {
-                return claim::begin(&mut journal, &me, rand::random()).await.map(|()| Next::Continue);
-            }
-            if me.restore_ms.is_some() {
-                archive::target::find(journal.group(), &state, me.restore_ms).await?;
-            }
-            self.report(
-                ArchiveRole::Standby,
-                ArchiveReason::Standby,
-                "waiting for the primary to begin the archive",
-            );
-            return Ok(Next::Pause);
+            return self.on_empty_archive(&mut journal, &me, decision).await;
         };
 
         if self.claim_seen.as_ref().is_none_or(|(token, _)| *token != current.token()) {
-            (self.claim_seen, self.stranded_from) = (Some((current.token(), Instant::now())), None);
+            self.claim_seen = Some((current.token(), Instant::now()));
+            self.stranded_from = None;
         }
         if !saved.record.following && !self.give_up_log(&journal, current, &settings.rejoin).await? {
             return Ok(Next::Pause);
@@ -220,15 +211,7 @@ impl Standby {
             // Normal when both sites start together, and while the primary uploads an existing log.
             Following::Standby { until_ms: None, claim } if archive::target::restorable(&state).is_none() => {
                 serving::on_state(&broker, journal.group(), &state);
-                if claim.is_some() {
-                    return Err(Error::NotRestorable(format!(
-                        "the primary has not uploaded the whole log of {0}; if it is gone, start {0} without messages: gantry archive delete URL --group {0}",
-                        broker.config.name
-                    )));
-                }
-                let message = "waiting until the primary has uploaded its log";
-                self.report(ArchiveRole::Standby, ArchiveReason::Restoring, message);
-                Ok(Next::Pause)
+                self.on_unrestorable_archive(claim.is_some())
             }
             Following::Standby { until_ms, claim } => {
                 broker.archive_work.activity.lock().role = ArchiveRole::Standby;
@@ -255,14 +238,53 @@ impl Standby {
         }
     }
 
+    /// Begins an archive that has no owner, or waits for the primary to do so.
+    async fn on_empty_archive(
+        &self,
+        journal: &mut Journal,
+        me: &claim::Identity,
+        decision: Following,
+    ) -> Result<Next> {
+        if decision == Following::Begin {
+            return claim::begin(journal, me, rand::random()).await.map(|()| Next::Continue);
+        }
+        if me.restore_ms.is_some() {
+            archive::target::find(journal.group(), journal.state(), me.restore_ms).await?;
+        }
+
+        self.report(
+            ArchiveRole::Standby,
+            ArchiveReason::Standby,
+            "waiting for the primary to begin the archive",
+        );
+        Ok(Next::Pause)
+    }
+
+    /// Waits for the primary's first complete upload. Until then, a promotion fails.
+    fn on_unrestorable_archive(&self, wants_claim: bool) -> Result<Next> {
+        if wants_claim {
+            return Err(Error::NotRestorable(format!(
+                "the primary has not uploaded the whole log of {0}; if it is gone, start {0} without messages: gantry archive delete URL --group {0}",
+                self.broker.config.name
+            )));
+        }
+
+        let message = "waiting until the primary has uploaded its log";
+        self.report(ArchiveRole::Standby, ArchiveReason::Restoring, message);
+        Ok(Next::Pause)
+    }
+
     async fn read(&mut self, location: &Location, name: &str) -> Result<Journal> {
         if self.location != *location {
-            (self.location, self.follower, self.groups) = (location.clone(), Follower::default(), Vec::new());
+            self.location = location.clone();
+            self.follower = Follower::default();
+            self.groups = Vec::new();
         }
 
         let journal = self.broker.archive_work.journal.read(&self.broker, location, name).await?;
         if self.groups.is_empty() || self.logged.elapsed() >= 6 * PROGRESS_INTERVAL {
-            (self.groups, self.logged) = (journal.group().archive().groups().await?, Instant::now());
+            self.groups = journal.group().archive().groups().await?;
+            self.logged = Instant::now();
             self.broker.archive_work.activity.lock().groups.clone_from(&self.groups);
         }
         Ok(journal)
@@ -274,7 +296,9 @@ impl Standby {
 
     /// Records that the log may be replaced by the archive's. Returns false while it has messages that exist nowhere else.
     async fn give_up_log(&mut self, journal: &Journal, current: &Ownership, rejoin: &str) -> Result<bool> {
-        let (broker, group, state) = (&*self.broker, journal.group(), journal.state());
+        let broker = &*self.broker;
+        let group = journal.group();
+        let state = journal.state();
         let record = broker.archive.record();
         if !broker.store.is_empty_log() && self.stranded_from.is_none() {
             let common = compare::common_end(group, &state.timeline, broker).await?;
@@ -306,7 +330,8 @@ impl Standby {
         }
 
         broker.archive.record.update(|saved| {
-            (saved.record.following, saved.record.archive) = (true, Some(current.claim.archive.clone()));
+            saved.record.following = true;
+            saved.record.archive = Some(current.claim.archive.clone());
         })?;
         Ok(true)
     }
@@ -349,7 +374,8 @@ impl Standby {
         until_ms: Option<i64>,
         wait_ms: u64,
     ) -> Result<Next> {
-        let (broker, state) = (self.broker.clone(), journal.state());
+        let broker = self.broker.clone();
+        let state = journal.state();
         broker.archive_work.activity.lock().role = ArchiveRole::Restoring;
         serving::on_state(&broker, journal.group(), state);
 

@@ -41,7 +41,8 @@ pub(super) fn standby_message(current: &Ownership, me: &Identity) -> String {
 
 /// Returns the status of the archive, or `None` if the broker has nothing to do with one.
 pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
-    let (view, activity) = (broker.archive.view(), broker.archive_work.activity.lock().clone());
+    let view = broker.archive.view();
+    let activity = broker.archive_work.activity.lock().clone();
     let is_serving = activity.role == ArchiveRole::Primary;
     if is_serving && matches!(view, View::Off) {
         return None;
@@ -82,7 +83,8 @@ pub fn build(broker: &Broker) -> Option<ArchiveStatus> {
 
     let is_unfilled = is_master && status.restorable_to_ms.is_none();
     if let Some((reason, message)) = explain(broker, activity, lag, is_unfilled) {
-        (status.reason, status.message) = (Some(reason), message);
+        status.reason = Some(reason);
+        status.message = message;
     }
     Some(status)
 }
@@ -114,17 +116,15 @@ fn explain(
         None => {}
     }
 
-    let (reason, message) = if activity.is_handing_over {
-        (ArchiveReason::HandingOver, "messages are rejected until the other site has taken over")
-    } else if is_unfilled {
-        (ArchiveReason::Backfilling, "uploading the existing log; nothing can be restored until that is done")
-    } else if lag? > grace + SLOW_MARGIN {
-        (
-            ArchiveReason::ArchiveBehind,
-            "uploads are slower than the log grows, or the slaves do not confirm it",
-        )
-    } else {
-        return None;
-    };
-    Some((reason, message.to_owned()))
+    if activity.is_handing_over {
+        let message = "messages are rejected until the other site has taken over";
+        return Some((ArchiveReason::HandingOver, message.to_owned()));
+    }
+    if is_unfilled {
+        let message = "uploading the existing log; nothing can be restored until that is done";
+        return Some((ArchiveReason::Backfilling, message.to_owned()));
+    }
+
+    let message = "uploads are slower than the log grows, or the slaves do not confirm it";
+    (lag? > grace + SLOW_MARGIN).then(|| (ArchiveReason::ArchiveBehind, message.to_owned()))
 }

@@ -135,9 +135,11 @@ pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
         }
     }
 
-    if let Err(e) =
-        broker.archive.record.update(|saved| (saved.restored_end, saved.reset_until_ms) = (None, until_ms))
-    {
+    let recorded = broker.archive.record.update(|saved| {
+        saved.restored_end = None;
+        saved.reset_until_ms = until_ms;
+    });
+    if let Err(e) = recorded {
         warn!("record that consumers were reset: {e}");
     }
 }

@@ -271,7 +271,9 @@ impl PendingResponses {
         let bytes = (self.recreated.tracked() + self.redirects.tracked()) * TRACKED_PULL_BYTES;
         if bytes != self.tracking.amount() && broker.budgets.memory.resize(&mut self.tracking, bytes).is_err()
         {
-            (self.recreated, self.redirects, self.tracking) = Default::default();
+            self.recreated = RecreationDetector::default();
+            self.redirects = Redirects::default();
+            self.tracking = Reservation::default();
         }
     }
 
@@ -586,7 +588,9 @@ impl PendingResponses {
         self.deferred.cap_deadlines(now + SHUTDOWN_ACK_TIMEOUT);
         self.deadlines = self.suspended.keys().map(|token| (now, *token)).collect();
         for waiter in self.suspended.values_mut() {
-            (waiter.deadline, waiter.meter, waiter.throttled_until) = (now, None, None);
+            waiter.deadline = now;
+            waiter.meter = None;
+            waiter.throttled_until = None;
         }
     }
 
@@ -643,7 +647,8 @@ impl<'a> SendResponder<'a> {
     fn count(&mut self) {
         if self.uncounted > 0 {
             self.broker.requests.record_many(self.sample, self.uncounted);
-            (self.uncounted, self.sample.bytes_out) = (0, 0);
+            self.uncounted = 0;
+            self.sample.bytes_out = 0;
         }
     }
 }

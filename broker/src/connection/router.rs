@@ -47,6 +47,7 @@ pub fn dispatch(
     if caller.code.is_mqtt_request() {
         return crate::mqtt::requests::dispatch(broker, caller.code, frame.body);
     }
+
     let request = Request { broker, peer, frame };
     let raw_body = frame.body;
     // Administrators may create whole tables with one request. The authorizer checks the lists of other users.
@@ -56,6 +57,7 @@ pub fn dispatch(
     ) {
         protocol::json::check_request(raw_body)?;
     }
+
     let after_replication = |result: HandlerResult| result.defer_until(broker.metadata.ack_condition(broker));
     Ok(match caller.code {
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {

@@ -111,7 +111,8 @@ impl BrokerSession {
     /// Charges a request to its user's quotas, and responds if they reject it.
     #[inline(never)]
     fn admit_by_quota(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
-        let (Some(meter), now) = (meter(&self.auth_cache), Instant::now()) else { return true };
+        let Some(meter) = meter(&self.auth_cache) else { return true };
+        let now = Instant::now();
 
         // A member that forwards has already counted the client's connection.
         let is_forwarded = self.is_peer_forwarding();
@@ -367,7 +368,8 @@ impl Session for BrokerSession {
     }
 
     fn on_stop(&mut self, _out: &mut Vec<u8>) {
-        (self.throttle.paused_until, self.throttle.held_until) = (None, None);
+        self.throttle.paused_until = None;
+        self.throttle.held_until = None;
         self.pending.begin_shutdown();
     }
 

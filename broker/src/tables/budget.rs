@@ -101,7 +101,8 @@ impl Budget {
         *used += amount;
         tenant.iter().for_each(|tenant| shares.add(tenant.holder.clone(), amount));
         reservation.budget.get_or_insert_with(|| self.clone());
-        (reservation.tenant, reservation.amount) = (tenant, amount);
+        reservation.tenant = tenant;
+        reservation.amount = amount;
         Ok(())
     }
 }

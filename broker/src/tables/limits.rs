@@ -51,23 +51,41 @@ impl Table {
 
     fn usage(self, catalog: &Catalog) -> Usage {
         let config = &catalog.config;
-        let (entry_kind, setting, used, limit) = match self {
-            Table::Topics => ("topics", "maxTopics", catalog.topics.len(), config.max_topics),
-            Table::Groups => {
-                ("consumer groups", "maxConsumerGroups", catalog.groups.len(), config.max_groups)
-            }
-            Table::Queues => {
-                ("queues", "maxTotalQueues", catalog.topics.usage.total().queues, config.max_queues)
-            }
+        match self {
+            Table::Topics => Usage {
+                entry_kind: "topics",
+                setting: "maxTopics",
+                used: catalog.topics.len(),
+                limit: config.max_topics,
+            },
+            Table::Groups => Usage {
+                entry_kind: "consumer groups",
+                setting: "maxConsumerGroups",
+                used: catalog.groups.len(),
+                limit: config.max_groups,
+            },
+            Table::Queues => Usage {
+                entry_kind: "queues",
+                setting: "maxTotalQueues",
+                used: catalog.topics.usage.total().queues,
+                limit: config.max_queues,
+            },
             Table::Attributes => {
                 let used = catalog.topics.usage.total().bytes + catalog.groups.usage.total().bytes;
-                ("bytes of attributes", "maxAttributeBytes", used, config.max_attribute_bytes)
+                Usage {
+                    entry_kind: "bytes of attributes",
+                    setting: "maxAttributeBytes",
+                    used,
+                    limit: config.max_attribute_bytes,
+                }
             }
-            Table::Offsets => {
-                ("consumer offsets", "maxConsumerOffsets", catalog.offsets.count(), config.max_offsets)
-            }
-        };
-        Usage { entry_kind, setting, used, limit }
+            Table::Offsets => Usage {
+                entry_kind: "consumer offsets",
+                setting: "maxConsumerOffsets",
+                used: catalog.offsets.count(),
+                limit: config.max_offsets,
+            },
+        }
     }
 }
 

@@ -75,7 +75,8 @@ impl QueueLocks {
 
     /// Returns the locks whose user may no longer renew them, by group and client.
     pub fn revoked(&self, authorizer: &Authorizer) -> Vec<LockBatch> {
-        let (groups, mut batches) = (self.groups.lock(), HashMap::new());
+        let groups = self.groups.lock();
+        let mut batches = HashMap::new();
 
         for (group, held) in groups.iter() {
             for (queue, Holder { client, reservation, .. }) in held {

@@ -175,7 +175,10 @@ impl Journal {
         let file = disk::replace_without_dir_sync(&RealDisk, &self.path, &text)?;
 
         // The old file is unlinked, so switch appends to the new one even if a later step fails.
-        (self.file, self.lines, self.valid_len, self.crc) = (file, table.len(), 0, Default::default());
+        self.file = file;
+        self.lines = table.len();
+        self.valid_len = 0;
+        self.crc = Default::default();
         let synced = sync_directory(&self.path);
         self.advance(&text);
         self.write_end();

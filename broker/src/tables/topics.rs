@@ -279,7 +279,8 @@ impl Topics {
 
     /// Returns the changes after a generation, or `None` if the history does not reach back that far.
     pub fn changes_since(&self, since: u64) -> Option<Snapshot> {
-        let (version, recent) = (self.version.lock(), self.recent.lock());
+        let version = self.version.lock();
+        let recent = self.recent.lock();
         if since < recent.evicted_up_to {
             return None;
         }

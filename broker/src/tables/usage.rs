@@ -96,7 +96,8 @@ impl Usage {
         if let Some((previous, size)) = charged.remove(name) {
             let rest = held.remove(&previous).unwrap_or_default().minus(size);
             held.extend((rest.entries > 0).then(|| (previous.clone(), rest)));
-            (old, holder) = (size, holder.or(Some(previous)));
+            old = size;
+            holder = holder.or(Some(previous));
         }
 
         if let Some(holder) = holder.filter(|_| new.entries > 0) {

@@ -82,7 +82,9 @@ impl Users {
     /// # Errors
     /// A size limit would be exceeded. The message includes the remedy.
     pub fn check_capacity(&self, user: &StoredUser) -> Result<(), String> {
-        let (table, name, bytes) = (self.table.read(), &user.name, size(user));
+        let table = self.table.read();
+        let name = &user.name;
+        let bytes = size(user);
         if bytes > MAX_CONFIG {
             return Err(format!(
                 "the ACL of {name} takes more than {MAX_CONFIG} bytes; use prefixes, as in Topic:orders-*"

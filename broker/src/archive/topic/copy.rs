@@ -66,46 +66,7 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
     }
     check_unchanged(broker, &closed)?;
 
-    let mut queues = BTreeMap::<i32, Copied>::new();
-    let mut batch = Batch::default();
-    let mut on_record = |record: &Record<'_>| {
-        let id = record.queue_id as u32;
-        let copied = match queues.entry(record.queue_id) {
-            Entry::Occupied(known) => known.into_mut(),
-            vacant => {
-                let queue = broker.store.queue_or_create(target, id).ok_or_else(|| append_error(None))?;
-                vacant.or_insert(Copied { existing: queue.next(), queue, count: 0, source_end: 0 })
-            }
-        };
-
-        (copied.count, copied.source_end) = (copied.count + 1, record.queue_offset + 1);
-        job.progress.lock().messages += 1;
-        if copied.count > copied.existing {
-            push(&mut batch, copied.queue.clone(), &restored(broker, record, target, id));
-        } else if copied.count == copied.existing {
-            let compare = |last: &Record<'_>| Ok(is_same(last, record));
-            let is_same = blocking(|| with_record(&broker.store, &copied.queue, copied.count - 1, compare));
-            if is_same.map_err(ResponseError::failed)? == Some(false) {
-                return Err(changed(target).into());
-            }
-        }
-
-        if batch.bytes() >= BATCH_BYTES {
-            check_unchanged(broker, &closed)?;
-            job.store(broker, &mut batch)?;
-        }
-        Ok(())
-    };
-
-    past.messages(broker, job, &mut on_record).await?;
-    check_unchanged(broker, &closed)?;
-    job.store(broker, &mut batch)?;
-
-    let count = |id: u32| queues.get(&(id as i32)).map_or(0, |copied| copied.count);
-    if broker.store.queues_of(target).iter().any(|queue| queue.next() != count(queue.id)) {
-        return Err(changed(target).into());
-    }
-
+    let queues = copy_messages(broker, job, &past, &closed).await?;
     for (group, offsets) in &past.offsets {
         let shift =
             |(id, offset): (&i32, &i64)| (*id, queues.get(id).map_or(0, |queue| queue.shift(*offset)));
@@ -118,13 +79,65 @@ pub async fn copy(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
     Ok(RestoreState::Copied)
 }
 
+/// Appends the messages that the target lacks, as long as its configuration is `closed`. Returns its queues by id.
+async fn copy_messages(
+    broker: &Broker,
+    job: &Job,
+    past: &past::Past,
+    closed: &TopicConfig,
+) -> Result<BTreeMap<i32, Copied>, Failure> {
+    let target = &job.order.target;
+    let mut queues = BTreeMap::<i32, Copied>::new();
+    let mut batch = Batch::default();
+    let mut on_record = |record: &Record<'_>| {
+        let id = record.queue_id as u32;
+        let copied = match queues.entry(record.queue_id) {
+            Entry::Occupied(known) => known.into_mut(),
+            vacant => {
+                let queue = broker.store.queue_or_create(target, id).ok_or_else(|| append_error(None))?;
+                vacant.or_insert(Copied { existing: queue.next(), queue, count: 0, source_end: 0 })
+            }
+        };
+
+        copied.count += 1;
+        copied.source_end = record.queue_offset + 1;
+        job.progress.lock().messages += 1;
+        if copied.count > copied.existing {
+            push(&mut batch, copied.queue.clone(), &restored(broker, record, target, id));
+        } else if copied.count == copied.existing {
+            let compare = |last: &Record<'_>| Ok(is_same(last, record));
+            let is_same = blocking(|| with_record(&broker.store, &copied.queue, copied.count - 1, compare));
+            if is_same.map_err(ResponseError::failed)? == Some(false) {
+                return Err(changed(target).into());
+            }
+        }
+
+        if batch.bytes() >= BATCH_BYTES {
+            check_unchanged(broker, closed)?;
+            job.store(broker, &mut batch)?;
+        }
+        Ok(())
+    };
+
+    past.messages(broker, job, &mut on_record).await?;
+    check_unchanged(broker, closed)?;
+    job.store(broker, &mut batch)?;
+
+    let count = |id: u32| queues.get(&(id as i32)).map_or(0, |copied| copied.count);
+    if broker.store.queues_of(target).iter().any(|queue| queue.next() != count(queue.id)) {
+        return Err(changed(target).into());
+    }
+    Ok(queues)
+}
+
 /// Gives the topic its archived settings, if the job has copied it.
 pub fn open(broker: &Broker, job: &Job) -> Result<(), ResponseError> {
     let mut copied = job.copied.lock();
     let Some((closed, opened)) = &*copied else { return Ok(()) };
     check_unchanged(broker, closed)?;
     broker.put_topic(opened.clone()).map_err(|e| ResponseError::unavailable(e.remark))?;
-    (*copied, job.progress.lock().state) = (None, RestoreState::Done);
+    *copied = None;
+    job.progress.lock().state = RestoreState::Done;
     Ok(())
 }
 

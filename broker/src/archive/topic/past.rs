@@ -153,7 +153,7 @@ impl Past {
             let cache = Cache::new(CACHE_BYTES, READ_AHEAD);
             let reader = Reader { group, state: Arc::new(state), cache: Arc::new(cache), may_fetch: true };
             let scope = Scope { topic: topic.as_str().into(), from_ms, deleted_at };
-            self.read_packs(job, (&reader, &scope), first..packed, each).await?;
+            self.read_packs(job, &reader, &scope, first..packed, each).await?;
         }
 
         let mut of_topic = |record: &Record<'_>| if record.topic == topic { each(record) } else { Ok(()) };
@@ -165,11 +165,13 @@ impl Past {
     async fn read_packs(
         &self,
         job: &Job,
-        (reader, scope): (&Reader, &Scope),
+        reader: &Reader,
+        scope: &Scope,
         range: Range<u64>,
         each: &mut Each<'_>,
     ) -> Result<(), Failure> {
-        let (before, queues) = (job.progress.lock().read_bytes, u64::from(self.queues));
+        let before = job.progress.lock().read_bytes;
+        let queues = u64::from(self.queues);
         job.progress.lock().total_bytes = before + range.end - range.start;
 
         for queue in 0..self.queues {
@@ -188,7 +190,8 @@ impl Past {
                 if blocks % READ_AHEAD == 0 {
                     reader.read_ahead(scope, queue, records.offsets.end).await?;
                 }
-                (offset, blocks) = (records.offsets.end, blocks + 1);
+                offset = records.offsets.end;
+                blocks += 1;
             }
         }
 
@@ -203,7 +206,8 @@ impl Past {
                 return self.config = Some(config);
             }
             Change::DeleteTopic { topic: deleted, end } if deleted == topic => {
-                (self.config, self.dropped_at) = (None, Some(end));
+                self.config = None;
+                self.dropped_at = Some(end);
                 return self.offsets.clear();
             }
             Change::DeleteGroup { group, clean_offset: true } => return drop(self.offsets.remove(&group)),

@@ -52,9 +52,9 @@ pub async fn send(broker: &Broker, job: &Job) -> Result<RestoreState, Failure> {
             }
 
             if is_pending {
-                pending.extend(properties::get(record.properties, names::UNIQ_KEY).map(str::to_owned))
+                pending.extend(properties::get(record.properties, names::UNIQ_KEY).map(str::to_owned));
             } else {
-                blocking(|| send_one(broker, job, &record))?
+                blocking(|| send_one(broker, job, &record))?;
             }
         }
         job.progress.lock().read_bytes += object.bytes;

@@ -47,15 +47,13 @@ pub(super) struct Upstream {
 
 impl Upstream {
     pub fn new(replica_state: watch::Receiver<ReplicaState>, options: ClientOptions) -> Upstream {
-        let connecting = JoinSet::new();
-        let calls = JoinSet::new();
         Upstream {
             replica_state,
             options,
             epoch: 0,
             client: None,
-            connecting,
-            calls,
+            connecting: JoinSet::new(),
+            calls: JoinSet::new(),
             bytes: 0,
             first: None,
             heartbeat: None,
@@ -89,7 +87,9 @@ impl Upstream {
         source: IpAddr,
     ) -> Option<Client> {
         if self.epoch != epoch {
-            (self.epoch, self.client, self.connecting) = (epoch, None, JoinSet::new());
+            self.epoch = epoch;
+            self.client = None;
+            self.connecting = JoinSet::new();
         }
 
         if let Some(connected) = self.connecting.try_join_next() {
@@ -183,7 +183,9 @@ async fn connect(
 
 fn to_handler_result(response: Response) -> HandlerResult {
     let mut reply = Reply::default();
-    (reply.code, reply.remark, reply.body) = (response.code, response.remark.clone(), response.body.to_vec());
+    reply.code = response.code;
+    reply.remark = response.remark.clone();
+    reply.body = response.body.to_vec();
     reply.set_ext(response);
     HandlerResult::Ready(reply)
 }

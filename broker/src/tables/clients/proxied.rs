@@ -37,7 +37,8 @@ impl Clients {
         changes: &ProxiedClients,
         now: Instant,
     ) -> Result<(), ResponseError> {
-        let (mut proxied, mut direct) = (self.proxied.lock(), self.inner.lock());
+        let mut proxied = self.proxied.lock();
+        let mut direct = self.inner.lock();
         let Proxied { consumers, numbers, issued } = &mut *proxied;
         let numbers = numbers.entry(peer.id).or_default();
 

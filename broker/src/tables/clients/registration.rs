@@ -21,7 +21,8 @@ impl Clients {
         let groups = Vec::from_iter(self.inner.lock().consumers.keys().cloned());
         groups.iter().for_each(|group| self.revoke_consumers(authorizer, group, &notify));
 
-        let (mut inner, mut producers) = (self.inner.lock(), Vec::new());
+        let mut inner = self.inner.lock();
+        let mut producers = Vec::new();
         for (group, members) in &inner.producers {
             producers
                 .extend(revoked(authorizer, None, members).map(|connection| (group.clone(), connection)));
