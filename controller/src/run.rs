@@ -91,6 +91,7 @@ pub async fn run(
 ) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
+
     let path = config.store.clone();
     let token_file = config.token_file.clone();
     let health = Health::new();
@@ -101,6 +102,7 @@ pub async fn run(
     let controller = open(config, live_file, tls.clone(), access)
         .await
         .map_err(|source| RunError::Store { path, source })?;
+
     let node = &controller.node;
     let router =
         Router { controller: controller.clone(), requests: metrics::register(&metrics, &controller) };
@@ -121,24 +123,9 @@ pub async fn run(
         let serve = daemon::admin::serve_with_commands(listener, &tls, token_file, controller.clone());
         tasks::named("admin-port", serve).await
     };
+
     let close = Shutdown::new();
-    let safe_to_stop = async {
-        shutdown.wait().await;
-        controller.wait_until_safe_to_stop().await;
-    };
-    let background = async {
-        // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
-        tokio::select! {
-            biased;
-            () = safe_to_stop => health.set_not_ready("stopping"),
-            why = node.failed() => return why,
-            () = tasks::endless("leader", leader::run(controller.clone(), health.clone())) => {}
-            () = tasks::endless("raft-membership", peers::reconcile_membership(node)) => {}
-            () = tasks::endless("settings-files", controller.settings.clone().watch()) => {}
-        }
-        close.trigger();
-        pending().await
-    };
+    let background = run_background(&controller, &health, &shutdown, &close);
     let serving = remoting::serve_tls(
         listeners.remoting,
         tls.acceptor(Port::Controller),
@@ -153,8 +140,37 @@ pub async fn run(
         result = admin => result.map_err(RunError::Http),
         why = background => Err(RunError::Raft(why)),
     };
+
     node.stop().await;
     ended.inspect(|()| info!("controller stopped"))
+}
+
+/// Runs the background tasks until it is safe to stop after `shutdown`, then triggers `close`. Returns only if Raft
+/// fails, with the reason.
+async fn run_background(
+    controller: &Arc<Controller>,
+    health: &Health,
+    shutdown: &Shutdown,
+    close: &Shutdown,
+) -> String {
+    let node = &controller.node;
+    let safe_to_stop = async {
+        shutdown.wait().await;
+        controller.wait_until_safe_to_stop().await;
+    };
+
+    // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
+    tokio::select! {
+        biased;
+        () = safe_to_stop => health.set_not_ready("stopping"),
+        why = node.failed() => return why,
+        () = tasks::endless("leader", leader::run(controller.clone(), health.clone())) => {}
+        () = tasks::endless("raft-membership", peers::reconcile_membership(node)) => {}
+        () = tasks::endless("settings-files", controller.settings.clone().watch()) => {}
+    }
+
+    close.trigger();
+    pending().await
 }
 
 async fn open(

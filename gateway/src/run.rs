@@ -27,6 +27,7 @@ impl Listeners {
     /// [`RunError::Bind`] with address and setting.
     pub async fn bind(config: &Config) -> Result<Self, RunError> {
         let http = bind_optional(config.bind_address, config.health_port, "healthPort").await?;
+
         let mut clients = Vec::new();
         for (key, port, protocol, requires_tls) in [
             ("mqttPort", config.mqtt_port, Protocol::Mqtt, false),

@@ -83,6 +83,7 @@ impl Listeners {
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
+
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;
     let health = Health::new();
@@ -90,6 +91,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let tls = tls::start(&config.tls, &metrics)?;
     let access = Access::open(&config.access, access::Server::NameServer).map_err(RunError::Access)?;
     access.register(&metrics);
+
     let (server, changes) = NameServer::new(config, kv, tls, access, tokio::time::Instant::now().into_std());
     let server = Arc::new(server);
     let stats = Arc::<Stats>::default();
@@ -111,6 +113,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         if let Ok(addr) = socket.local_addr() {
             info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listening");
         }
+
         let acceptor = server.tls.acceptor(listener.clone().map_or(Port::Main, Port::Listener));
         let router = Router { server: server.clone(), metrics: requests.clone(), listener };
         let service = Arc::new(HandlerService(Arc::new(router)));
@@ -136,26 +139,31 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
             None => std::future::pending().await,
         }
     };
-    let readiness = async {
-        let begin = async {
-            health.set_not_ready("fetching the kv config from the other name servers (kvConfigWaitMillis)");
-            peers::sync_kv_config(&server).await;
-            warm_up(&server, &health).await;
-        };
-        tokio::select! {
-            () = begin => shutdown.wait().await,
-            () = shutdown.wait() => {}
-        }
-        health.set_not_ready("stopping");
-        std::future::pending::<()>().await
-    };
+    let readiness = report_readiness(&server, &health, &shutdown);
     tokio::select! {
         () = servers.join() => {}
         result = named("http-port", http) => return result.map_err(RunError::Http),
         () = endless("readiness", readiness) => {}
     }
+
     info!("name server stopped");
     Ok(())
+}
+
+/// Marks the server as ready after its warm-up, and as not ready on `shutdown`. Never returns.
+async fn report_readiness(server: &Arc<NameServer>, health: &Health, shutdown: &Shutdown) {
+    let begin = async {
+        health.set_not_ready("fetching the kv config from the other name servers (kvConfigWaitMillis)");
+        peers::sync_kv_config(server).await;
+        warm_up(server, health).await;
+    };
+    tokio::select! {
+        () = begin => shutdown.wait().await,
+        () = shutdown.wait() => {}
+    }
+
+    health.set_not_ready("stopping");
+    std::future::pending().await
 }
 
 /// Waits for brokers to register, then marks the server as ready. It stays ready until shutdown.
@@ -164,6 +172,7 @@ async fn warm_up(server: &NameServer, health: &Health) {
         let now = tokio::time::Instant::now().into_std();
         let progress = server.warm_up_progress();
         let max_wait = server.settings().warm_up;
+
         match warm_up::decide(server.started, max_wait, &progress, now) {
             WarmUp::Over => {
                 health.set_ready();

@@ -61,37 +61,23 @@ pub async fn run(
     health.set_started();
     let mut tasks = Tasks::default();
     tasks.spawn_until("liveness", shutdown.triggered(), health.clone().run_heartbeat(shutdown.clone()));
-    let first = arguments.watch_namespaces.first().map(String::as_str);
-    let has = |kinds| has_kinds(&client, kinds, first, &health, &shutdown);
-    let Some(monitoring) = has(&api::MONITORS).await else { return Ok(()) };
-    let Some(certificates) = has(&[Kind::Certificate]).await else { return Ok(()) };
+
+    let Some(scope) = discover_scope(&arguments, &client, &health, &shutdown).await else { return Ok(()) };
     let caches = Arc::new(Caches::default());
     let queue = Arc::new(Queue::default());
-    let scope = watch::Scope {
-        namespaces: arguments.watch_namespaces.clone(),
-        nodes: arguments.observe_nodes,
-        storage: arguments.observe_storage,
-        monitoring,
-        certificates,
-    };
     health.set_not_ready("the caches are not synced yet; is the RocketMQCluster CRD installed?");
     let synced = watch::start(&client, &caches, &queue, &scope, &shutdown);
     let (sender, leadership) = leader::channel();
-    let depth = queue.clone();
-    let leading = leadership.clone();
-    metrics
-        .gauge("gantry_operator_queue_depth", "Clusters due for a reconcile.", move || depth.depth() as f64);
-    metrics.gauge("gantry_operator_leader", "1 while this operator pod is the leader.", move || {
-        f64::from(u8::from(leading.is_leader()))
-    });
+    register_gauges(&metrics, queue.clone(), leadership.clone());
+
     let reconciler = Arc::new(Reconciler {
         observer: Observer {
             client: client.clone(),
             caches: caches.clone(),
             members: members.clone(),
             settings: OperatorSettings {
-                monitoring_kinds: monitoring,
-                certificate_kind: certificates,
+                monitoring_kinds: scope.monitoring,
+                certificate_kind: scope.certificates,
                 ..arguments.settings()
             },
             nodes: arguments.observe_nodes,
@@ -105,48 +91,84 @@ pub async fn run(
         events: EventRecorder { client: client.clone(), instance: arguments.pod_name.clone() },
         slots: RolloutSlots::new(arguments.max_rolling_clusters),
         counters,
-        queue: queue.clone(),
+        queue,
         states: Mutex::new(HashMap::new()),
         permits: Semaphore::new(MAX_CONCURRENT_PLANS),
     });
+
     let documents = DocumentReconciler {
-        clusters: reconciler.clone(),
+        clusters: reconciler,
         caches: DocumentCaches::default(),
         queue: Arc::default(),
         namespaces: scope.namespaces.clone(),
     };
     documents.caches.register(&metrics);
     let listed = watch::start_documents(&client, &documents.caches, &documents.queue, &scope, &shutdown);
-    let work = {
-        let shutdown = shutdown.clone();
-        async move {
-            tokio::select! {
-                () = shutdown.wait() => return,
-                () = synced.wait() => health.set_ready(),
-            }
-            tokio::select! {
-                () = shutdown.wait() => return,
-                () = leadership.elected() => {}
-            }
-            let mut workers = Tasks::default();
-            for _ in 0..WORKERS {
-                let work = worker(reconciler.clone(), queue.clone(), shutdown.clone());
-                workers.spawn_until("reconcile", shutdown.triggered(), work);
-            }
-            workers.spawn_until("documents", shutdown.triggered(), documents.run(listed, shutdown));
-            workers.join().await;
+
+    let work = async {
+        tokio::select! {
+            () = shutdown.wait() => return,
+            () = synced.wait() => health.set_ready(),
         }
+        tokio::select! {
+            () = shutdown.wait() => return,
+            () = leadership.elected() => {}
+        }
+        run_workers(documents, listed, &shutdown).await;
     };
     let leases: Api<Lease> = Api::namespaced(client, &arguments.pod_namespace);
+    named("leader-election", leader::run(leases, candidate(&arguments), sender, work)).await
+}
+
+/// Returns what to watch, once the API server has said which optional kinds it has. Returns `None` on shutdown.
+async fn discover_scope(
+    arguments: &RunArguments,
+    client: &Client,
+    health: &Health,
+    shutdown: &Shutdown,
+) -> Option<watch::Scope> {
+    let first = arguments.watch_namespaces.first().map(String::as_str);
+    let has = |kinds| has_kinds(client, kinds, first, health, shutdown);
+
+    Some(watch::Scope {
+        namespaces: arguments.watch_namespaces.clone(),
+        nodes: arguments.observe_nodes,
+        storage: arguments.observe_storage,
+        monitoring: has(&api::MONITORS).await?,
+        certificates: has(&[Kind::Certificate]).await?,
+    })
+}
+
+fn register_gauges(metrics: &Metrics, queue: Arc<Queue>, leadership: leader::Leadership) {
+    metrics
+        .gauge("gantry_operator_queue_depth", "Clusters due for a reconcile.", move || queue.depth() as f64);
+    metrics.gauge("gantry_operator_leader", "1 while this operator pod is the leader.", move || {
+        f64::from(u8::from(leadership.is_leader()))
+    });
+}
+
+fn candidate(arguments: &RunArguments) -> Candidate {
     let suffix: u64 = rand::rng().random();
+    let identity = format!("{}_{suffix:016x}", arguments.pod_name);
     let times = LeaseTiming {
         lease: arguments.lease_duration,
         renew_deadline: arguments.renew_deadline,
         retry: arguments.retry_period,
     };
-    let identity = format!("{}_{suffix:016x}", arguments.pod_name);
-    let candidate = Candidate { lease: arguments.lease_name, identity, times };
-    named("leader-election", leader::run(leases, candidate, sender, work)).await
+    Candidate { lease: arguments.lease_name.clone(), identity, times }
+}
+
+/// Reconciles clusters and their documents until shutdown.
+async fn run_workers(documents: DocumentReconciler, listed: Arc<watch::InitialSync>, shutdown: &Shutdown) {
+    let clusters = &documents.clusters;
+    let mut workers = Tasks::default();
+    for _ in 0..WORKERS {
+        let work = worker(clusters.clone(), clusters.queue.clone(), shutdown.clone());
+        workers.spawn_until("reconcile", shutdown.triggered(), work);
+    }
+    workers.spawn_until("documents", shutdown.triggered(), documents.run(listed, shutdown.clone()));
+
+    workers.join().await;
 }
 
 /// Reconciles queued clusters one at a time. A reconcile in progress is completed before shutdown.
@@ -179,6 +201,7 @@ async fn has_kinds(
             Ok(Err(error)) => error.to_string(),
             Err(_) => "request timed out".to_owned(),
         };
+
         tracing::warn!("API discovery failed: {cause}; retrying");
         health.set_not_ready(format!("the API server is unavailable: {cause}"));
         tokio::select! {

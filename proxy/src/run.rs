@@ -42,6 +42,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let handshake = Arc::new(Handshake::new(&config, &process.tls).map_err(RunError::Certificate)?);
     let proxy = Proxy::new(config, &process);
     metrics::register(&process.metrics, &proxy);
+
     process.tasks.spawn("registration", registration::run(proxy.clone()));
     process.tasks.spawn("presence", proxy.presence.clone().run(proxy.config.renew_interval()));
     process.tasks.spawn("renewals", renew::run(proxy.clone()));

@@ -57,6 +57,7 @@ pub async fn run(
             end.send_replace(true);
             next
         };
+
         let is_master = broker.role.target_role() == TargetRole::Master;
         let pending = handing_over_to.take();
         let end_of_archive = ended.clone();
@@ -70,10 +71,12 @@ pub async fn run(
         };
         let archive = tasks::until("archive", signalled(&end.subscribe()), archive);
         let (next, (), ()) = tokio::join!(until_next, role, archive);
+
         if let Role::Master(_) = broker.role.current() {
             let members = broker.live.load().required_acks();
             broker.role.on_end(generation, broker.store.flushed_offset(), members);
         }
+
         let Some(mut request) = next else { return };
         while let Err(e) = blocking(|| assume_role(&broker, request)).map(|to| handing_over_to = to) {
             warn!(role = ?request.target_role, "role transition failed, retrying: {e}");
@@ -86,6 +89,7 @@ pub async fn run(
         if request.target_role == TargetRole::Master && port.is_none() {
             port = open_port(&broker).await.map(Arc::new);
         }
+
         info!(role = ?request.target_role, epoch = request.grant.epoch, "role changed");
         // A demoted master stays in the routes until it has joined its successor. A client that refreshed its routes in
         // between would have no master for 30 s.
@@ -117,6 +121,7 @@ async fn next_request(
         if (request.target_role, request.grant) != (broker.role.target_role(), broker.role.grant()) {
             return Some(request);
         }
+
         broker.role.confirm(request);
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return None,
@@ -147,6 +152,7 @@ async fn run_role(
                 }
                 None => reject_slaves(None, ended).await,
             }
+
             if let Some(mut schedulers) = schedulers {
                 schedulers.join().await;
             }
@@ -209,6 +215,7 @@ async fn reject_slaves(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiv
             }
         }
     };
+
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
         () = reject_slaves => {}
@@ -223,6 +230,7 @@ async fn drain(broker: &Broker, replication: &Master) {
     if broker.store.stopped().borrow().is_some() {
         return;
     }
+
     let last = async {
         if broker.live.load().flush == FlushMode::Sync {
             let written = broker.store.written();
@@ -250,6 +258,7 @@ pub(crate) fn end_writes(broker: &Broker) {
             broker.role.link().applied.set_current(false);
         }
     });
+
     // Makes appends fail that were validated earlier but are not stored yet.
     broker.store.end_role_generation();
 }
@@ -264,6 +273,7 @@ fn assume_role(broker: &Arc<Broker>, request: RoleRequest) -> io::Result<Option<
             // Count slaves as missing from now, not from the end of the last generation.
             broker.role.master().reset();
             promotion::begin_epoch(broker, request.grant.epoch)?;
+
             handing_over_to = handover::pending(broker)?;
             if handing_over_to.is_some() {
                 broker.metadata.end_generation();
@@ -278,6 +288,7 @@ fn assume_role(broker: &Arc<Broker>, request: RoleRequest) -> io::Result<Option<
         TargetRole::Slave { .. } => apply::prepare_as_slave(broker)?,
         TargetRole::Idle { .. } => {}
     }
+
     broker.role.begin(request, handing_over_to.is_some());
     Ok(handing_over_to)
 }

@@ -68,6 +68,7 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) {
         queued_changes: RefCell::default(),
         exports: RefCell::default(),
     });
+
     let serve = async {
         tokio::select! {
             () = tasks::endless("client-port", accept(&console, listener)) => {}
@@ -88,6 +89,7 @@ async fn accept(console: &Rc<Console>, listener: TcpListener) {
             sleep(ACCEPT_BACKOFF).await;
             continue;
         };
+
         let permit = limit.admit(peer.ip()).await;
         let console = console.clone();
         spawn_local(contain(async move {
@@ -107,6 +109,7 @@ async fn serve(console: &Rc<Console>, stream: TcpStream, from: IpAddr, permit: &
     });
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(MAX_HEAD_BYTES);
+
     let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
     if timeout(MAX_CONNECTION_AGE, connection.as_mut()).await.is_err() {
         connection.as_mut().graceful_shutdown();

@@ -64,6 +64,7 @@ impl Process {
         let access = Access::open(&config.access, access::Server::Broker { cluster: String::new() })
             .map_err(RunError::Access)?;
         access.register(&metrics);
+
         Ok(Process {
             metrics,
             tls,
@@ -80,8 +81,10 @@ impl Process {
         config: &Config,
         on_request: Option<OnRequest>,
     ) -> (Arc<Cluster>, Arc<Permissions>) {
-        let (tls, signer) = (self.tls.connector(), self.access.signer());
+        let tls = self.tls.connector();
+        let signer = self.access.signer();
         let options = ClientOptions { on_request, tls, signer, ..ClientOptions::default() };
+
         let caching = CacheConfig { refresh: config.metadata_refresh, capacity: config.max_cached_names };
         let cluster = Arc::new(Cluster::new(&config.name_servers, caching, options));
         (cluster.clone(), Arc::new(Permissions::new(caching, self.access.clone(), cluster)))
@@ -108,6 +111,7 @@ impl Process {
             stopping.triggered(),
             health.clone().run_heartbeat(stopping.clone()),
         );
+
         let serve = tasks::until("client-port", stopping.triggered(), serve);
         let readiness = readiness(self.log_state, cluster, health.clone(), shutdown);
         self.tasks.spawn_until("readiness", stopping.triggered(), async move {
@@ -127,6 +131,7 @@ impl Process {
             () = serve => {}
             failed = tasks::named("http-port", http) => return failed.map_err(RunError::Http),
         }
+
         (self.log_state)("stopped");
         Ok(())
     }
@@ -146,5 +151,6 @@ async fn readiness(log_state: fn(&str), cluster: Arc<Cluster>, health: Health, s
         () = become_ready => {}
         () = shutdown.wait() => {}
     }
+
     health.set_not_ready("stopping");
 }
