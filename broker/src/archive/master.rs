@@ -12,6 +12,7 @@ use archive::entry::{Snapshot, Term};
 use archive::host::{Closing, Log, Master, Policy, Progress};
 use archive::snapshot::{Retention, Tables};
 use archive::{Error, Group, Result, journal, writer};
+use daemon::tasks;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -73,7 +74,9 @@ pub async fn run(broker: &Arc<Broker>, pending: Option<String>, mut ended: watch
         // Also while the storage is unavailable: a restore must find every change in the log.
         blocking(|| broker.metadata.enable(&broker.offsets));
         broker.archive_work.activity.lock().on_caught_up(Instant::now());
-        task.spawn_on(write(generation.clone()), broker.archive.runtime());
+        let owner = broker.clone();
+        let writer = tasks::until("archive-writer", move || owner.is_stopping(), write(generation.clone()));
+        task.spawn_on(writer, broker.archive.runtime());
         generation.await_handover().await;
         std::future::pending().await
     };

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use archive::claim::{self, Identity, Serving};
 use archive::{Error, Group, Journal, Result, State};
+use daemon::tasks;
 use protocol::bodies::archive::ArchiveRole;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -98,7 +99,9 @@ pub async fn watch(broker: &Arc<Broker>, mut ended: watch::Receiver<bool>) {
     let mut task = JoinSet::new();
     let start = async {
         until_configured(broker).await;
-        task.spawn_on(poll(broker.clone()), broker.archive.runtime());
+        let owner = broker.clone();
+        let polling = tasks::until("archive-poll", move || owner.is_stopping(), poll(broker.clone()));
+        task.spawn_on(polling, broker.archive.runtime());
         std::future::pending().await
     };
 
