@@ -8,4 +8,5 @@ mod docs;
 mod layers;
 mod manual;
 mod setup;
+mod tasks;
 mod vocabulary;

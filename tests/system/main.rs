@@ -12,5 +12,8 @@ mod mqtt;
 mod proxies;
 mod replication;
 mod scheduled;
+// Only debug builds can inject faults.
+#[cfg(debug_assertions)]
+mod tasks;
 mod tenants;
 mod wire;

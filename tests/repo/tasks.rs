@@ -1,0 +1,124 @@
+//! Keeps the servers' background tasks supervised. The panic hook covers every task, but only `daemon::tasks` notices
+//! one that returns early. So a file may start tasks or threads in another way only if it is listed here.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use crate::layers::{root, rust_files, workspace};
+
+/// Crates that contain no server.
+const TOOLS: [&str; 5] = ["bench", "cli", "client", "testkit", "tests"];
+
+const BARE_SPAWNS: [&str; 7] = [
+    "tokio::spawn",
+    "task::spawn(",
+    "spawn_local",
+    "runtime().spawn",
+    "JoinSet",
+    "thread::spawn",
+    "thread::Builder",
+];
+
+/// Long-running tasks that do not fit a `Tasks` set. Each is wrapped in `tasks::until`, or has an owner that handles its
+/// return, or is a thread that ends only with its owner or the process.
+const CHECKED_IN_PLACE: &[&str] = &[
+    "broker/src/archive/master.rs",
+    "broker/src/archive/serving.rs",
+    "broker/src/archive/standby.rs",
+    "broker/src/name_servers.rs",
+    "cli/local/src/cluster.rs",
+    "cli/local/src/console.rs",
+    "cli/local/src/control.rs",
+    "cli/local/src/member.rs",
+    "cli/local/src/runner.rs",
+    "cli/local/src/runner/start.rs",
+    "crates/daemon/src/signals.rs",
+    "crates/daemon/src/tasks.rs",
+    "crates/daemon/src/tls.rs",
+    "crates/store/src/threads.rs",
+    "operator/src/watch.rs",
+];
+
+/// Tasks that end with a connection or a subscription.
+const CONNECTIONS: &[&str] = &[
+    "crates/console/src/run.rs",
+    "crates/frontend/src/accept.rs",
+    "crates/frontend/src/slots.rs",
+    "crates/remoting/src/client.rs",
+    "crates/remoting/src/server.rs",
+    "crates/replication/src/master.rs",
+    "gateway/src/amqp/owner.rs",
+    "gateway/src/mqtt/shared.rs",
+    "gateway/src/state.rs",
+    "proxy/src/grpc/client.rs",
+    "proxy/src/server.rs",
+    "proxy/src/service/telemetry.rs",
+];
+
+/// Tasks that do one piece of work, such as a request, and then return.
+const FINITE_WORK: &[&str] = &[
+    "broker/src/archive/fetches.rs",
+    "broker/src/archive/topic.rs",
+    "broker/src/connection/forward/replies.rs",
+    "broker/src/connection/forward/upstream.rs",
+    "broker/src/lite/pop.rs",
+    "broker/src/metrics/sampler.rs",
+    "broker/src/name_servers/resolver.rs",
+    "broker/src/pop/assignment.rs",
+    "broker/src/role/controller_mode/controllers.rs",
+    "cli/local/src/kept_ports.rs",
+    "controller/src/admin_commands.rs",
+    "controller/src/leader.rs",
+    "controller/src/raft/network.rs",
+    "controller/src/router.rs",
+    "crates/console/src/changes.rs",
+    "crates/console/src/export.rs",
+    "crates/daemon/src/tasks/panics.rs",
+    "crates/frontend/src/cluster.rs",
+    "crates/frontend/src/cluster/cache.rs",
+    "gateway/src/amqp/destination.rs",
+    "gateway/src/amqp/reader.rs",
+    "gateway/src/mqtt/lease.rs",
+    "gateway/src/outages.rs",
+    "namesrv/src/notify.rs",
+    "namesrv/src/peers.rs",
+    "operator/src/elections.rs",
+    "proxy/src/presence.rs",
+    "proxy/src/relay.rs",
+    "proxy/src/renew.rs",
+    "proxy/src/service/poll.rs",
+    "proxy/src/service/pop.rs",
+    "proxy/src/watches.rs",
+];
+
+#[test]
+fn servers_spawn_bare_tasks_only_in_listed_files() {
+    let listed = [CHECKED_IN_PLACE, CONNECTIONS, FINITE_WORK].concat();
+    let listed = BTreeSet::from_iter(listed.into_iter().map(str::to_owned));
+    let found = files_with_bare_spawns();
+
+    let unlisted = Vec::from_iter(found.difference(&listed));
+    assert!(
+        unlisted.is_empty(),
+        "use daemon::tasks::Tasks, or list the file if its tasks are meant to end: {unlisted:?}"
+    );
+
+    let stale = Vec::from_iter(listed.difference(&found));
+    assert!(stale.is_empty(), "these files start no tasks, remove them from the list: {stale:?}");
+}
+
+fn files_with_bare_spawns() -> BTreeSet<String> {
+    let servers = workspace().into_iter().filter(|member| !TOOLS.contains(&member.name.as_str()));
+    servers
+        .flat_map(|member| rust_files(&member.dir.join("src")))
+        .filter(|path| has_bare_spawn(&fs::read_to_string(path).unwrap()))
+        .map(|path| path.strip_prefix(root()).unwrap().display().to_string())
+        .filter(|path| !path.contains("/tests") && !path.contains("/testing"))
+        .collect()
+}
+
+fn has_bare_spawn(source: &str) -> bool {
+    let product = source.lines().take_while(|line| !line.ends_with("mod tests {"));
+    let mut code = product.filter_map(|line| line.split("//").next());
+    code.any(|code| BARE_SPAWNS.iter().any(|spawn| code.contains(spawn)))
+}
