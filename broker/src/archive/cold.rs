@@ -28,6 +28,13 @@ use crate::tables::catalog::Catalog;
 /// How long a pull or POP request waits for the archive if the client did not ask for long polling.
 pub const MIN_WAIT: Duration = Duration::from_secs(2);
 
+/// How much one read may return.
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    pub messages: usize,
+    pub bytes: usize,
+}
+
 /// Returns whether the archive may have older messages of a topic than the disk.
 pub fn covers(catalog: &Catalog, topic: &str) -> bool {
     scope(catalog, topic).is_some()
@@ -71,18 +78,18 @@ pub fn read_ahead(catalog: &Catalog, queue: &Queue, records: &Records) {
 pub fn select(
     records: &Records,
     mut accepts: impl FnMut(&Record<'_>) -> bool,
-    (max_messages, max_bytes): (usize, usize),
+    limits: Limits,
     out: &mut Vec<u8>,
 ) -> (usize, u64) {
     let mut count = 0;
     let mut next = records.offsets.start;
 
     for (record, bytes) in decode_all(&records.bytes) {
-        if next == records.offsets.end || count == max_messages {
+        if next == records.offsets.end || count == limits.messages {
             break;
         }
         if accepts(&record) {
-            if count_fitting([bytes.len() as u32].into_iter(), out.len(), max_bytes) == 0 {
+            if count_fitting([bytes.len() as u32].into_iter(), out.len(), limits.bytes) == 0 {
                 break;
             }
             out.extend_from_slice(bytes);
@@ -171,9 +178,10 @@ pub fn message_at(catalog: &Catalog, physical: u64) -> Result<Option<Bytes>, Mis
 /// of messages and of bytes.
 pub fn find_by_key(
     catalog: &Catalog,
-    (topic, key): (&str, &str),
+    topic: &str,
+    key: &str,
     times: RangeInclusive<i64>,
-    limits: (usize, usize),
+    limits: Limits,
 ) -> Result<KeyMatches, Miss> {
     let Some(scope) = scope(catalog, topic) else { return Ok(KeyMatches::default()) };
 
@@ -192,6 +200,7 @@ pub fn find_by_key(
         let mins = mins.clone();
         let key = key.to_owned();
         let times = times.clone();
+        let limits = (limits.messages, limits.bytes);
         async move { reader.find_by_key((&scope, &mins, before), &key, times, limits).await }
     })
 }

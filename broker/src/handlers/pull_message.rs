@@ -452,7 +452,8 @@ fn respond_archived(
     };
 
     let mut body = Vec::new();
-    let (count, next) = cold::select(records, accepts, (pull.max_messages, pull.max_bytes), &mut body);
+    let limits = cold::Limits { messages: pull.max_messages, bytes: pull.max_bytes };
+    let (count, next) = cold::select(records, accepts, limits, &mut body);
     cold::read_ahead(broker, &pull.queue, records);
 
     if count == 0 {

@@ -20,10 +20,11 @@ pub fn read_in_flight(
     out: &mut Vec<u8>,
 ) -> Result<bool, Miss> {
     for offset in offsets {
+        let limits = cold::Limits { messages: 1, bytes: max_bytes };
         match cold::records(context, &slot.queue, *offset, min)?
             .filter(|found| found.offsets.start == *offset)
         {
-            Some(found) if cold::select(&found, |_| true, (1, max_bytes), out).0 == 0 => return Ok(false),
+            Some(found) if cold::select(&found, |_| true, limits, out).0 == 0 => return Ok(false),
             Some(_) => {}
             None => {
                 slot.queue_state.complete(*offset);

@@ -391,13 +391,8 @@ impl PopRequest {
         match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {
             Ok(upcoming) => {
                 if let Some(records) = upcoming {
-                    next = cold::select(
-                        &records,
-                        |record| self.selector.matches(record),
-                        (max_new, room),
-                        bytes,
-                    )
-                    .1;
+                    let limits = cold::Limits { messages: max_new, bytes: room };
+                    next = cold::select(&records, |record| self.selector.matches(record), limits, bytes).1;
                     cold::read_ahead(context, &slot.queue, &records);
                 }
                 pass.is_partial = true;

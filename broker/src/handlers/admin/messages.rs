@@ -94,7 +94,8 @@ fn find_by_key(
         return Ok((found, false));
     }
 
-    let search = |times| cold::find_by_key(broker, (topic, &r.key), times, (max - found.len(), MAX_BODY));
+    let limits = cold::Limits { messages: max - found.len(), bytes: MAX_BODY };
+    let search = |times| cold::find_by_key(broker, topic, &r.key, times, limits);
     let mut archived = search(times)?;
     if is_unique && archived.is_partial && archived.records.is_empty() {
         archived.records = search(r.begin_timestamp..=r.end_timestamp)?.records;
