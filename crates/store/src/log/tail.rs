@@ -260,7 +260,6 @@ impl Store {
         tail.erase_dirty()?;
 
         let begin = tail.write;
-        let segment = tail.segment.clone();
         let mut at = begin;
         for item in &mut batch.items[from..to] {
             let queue_offset = item.queue.assign();
@@ -292,32 +291,9 @@ impl Store {
         }
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(at, Ordering::Release);
+        tail.index_run(batch, from..to, time);
 
-        let keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
-        let mut key = keys_from;
-        for item in &batch.items[from..to] {
-            let Some(s) = item.stored else { continue };
-            let entry = Entry {
-                queue_offset: s.queue_offset,
-                physical: s.physical,
-                size: s.size,
-                tags_code: item.tags_code,
-            };
-            item.queue.push(segment.base, &entry, time);
-            batch.keys[key..item.keys_end]
-                .iter_mut()
-                .for_each(|k| k.relative = (s.physical - segment.base) as u32);
-            key = item.keys_end;
-        }
-        tail.keys.push_all(&batch.keys[keys_from..key]);
-
-        if let Some(unconfirmed) = &mut tail.unconfirmed {
-            for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
-                unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
-            }
-        }
-
-        segment.record_store_time(time);
+        tail.segment.record_store_time(time);
         tail.last_time = time;
         self.advance_tail(tail, at);
         Ok(())
@@ -359,6 +335,35 @@ impl Tail {
     pub fn reposition(&mut self, position: Tail) {
         let unconfirmed = self.unconfirmed.take().map(|unconfirmed| unconfirmed.truncate(position.write));
         *self = Tail { unconfirmed, ..position };
+    }
+
+    /// Adds written records to their queues, the key index and the unconfirmed records.
+    #[inline]
+    fn index_run(&mut self, batch: &mut Batch, items: Range<usize>, time: i64) {
+        let Range { start: from, end: to } = items;
+        let base = self.segment.base;
+
+        let keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
+        let mut key = keys_from;
+        for item in &batch.items[from..to] {
+            let Some(s) = item.stored else { continue };
+            let entry = Entry {
+                queue_offset: s.queue_offset,
+                physical: s.physical,
+                size: s.size,
+                tags_code: item.tags_code,
+            };
+            item.queue.push(base, &entry, time);
+            batch.keys[key..item.keys_end].iter_mut().for_each(|k| k.relative = (s.physical - base) as u32);
+            key = item.keys_end;
+        }
+        self.keys.push_all(&batch.keys[keys_from..key]);
+
+        if let Some(unconfirmed) = &mut self.unconfirmed {
+            for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
+                unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
+            }
+        }
     }
 
     /// Returns how many leading records fit in the active segment. The run ends before a record of a removed queue.
