@@ -18,7 +18,6 @@ pub mod ports;
 pub mod random;
 pub mod s3;
 pub mod segments;
-pub mod setting;
 pub mod timed;
 pub mod tools;
 pub mod wait;
