@@ -90,6 +90,65 @@ jobs:
           tests/setup images
           deploy/release build target/publish
 
+  apache:
+    name: Apache's ${{ matrix.suite }}
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [rocketmq-test, e2e-v4, e2e, e2e-go, consoles]
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container:
+      image: rust:1.95-bookworm
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
+    env:
+      GANTRY_BIN: target/release/gantry
+      GANTRY_CACHE: /var/cache/gantry
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: tests/setup compat
+      - run: tests/compat/suites/fetch
+      # Optimised, because the suites send 4 MiB within the clients' default timeout.
+      - run: cargo build --locked --release --bin gantry --bin gantry-proxy
+      - name: Record the responses of the Java broker
+        if: matrix.suite == 'consoles'
+        run: tests/compat/suites/run java consoles
+      - if: matrix.suite != 'e2e'
+        run: tests/compat/suites/run gantry ${{ matrix.suite }}
+      # Some classes of this suite pass only on their own.
+      - name: Run each class against a new cluster
+        if: matrix.suite == 'e2e'
+        shell: bash
+        run: |
+          grep -rl '^ *@Test' "$GANTRY_CACHE/suites/rocketmq-e2e/java/e2e/src/test/java" |
+            sed 's|.*/src/test/java/||; s/\.java$/$/' | tr / . | sort |
+            xargs --verbose --max-args 1 tests/compat/suites/run gantry e2e
+
+  # A check that passes against a stub proves nothing about Gantry.
+  self-test:
+    name: Java checks against stubs
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: rust:1.95-bookworm
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: tests/setup compat
+      - run: tests/compat/clients/run --self-test --client all --group all
+      - if: ${{ !cancelled() }}
+        run: tests/compat/grpc/run --self-test --extended
+      - if: ${{ !cancelled() }}
+        run: |
+          tests/compat/security/certs "$RUNNER_TEMP/certs"
+          tests/compat/security/run --self-test --certs "$RUNNER_TEMP/certs"
+
   advisories:
     runs-on: ubuntu-latest
     timeout-minutes: 60
