@@ -82,7 +82,8 @@ enum LoginAs {
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
+    // Reporting a failed write on the same stream would panic, and a panic stops the console.
+    tracing_subscriber::fmt().log_internal_errors(false).with_ansi(false).with_writer(std::io::stderr).init();
     let _supervision = daemon::tasks::supervise();
     if let Some(name) = &arguments.name
         && let target::Target::Kubernetes { kube_options, .. } =

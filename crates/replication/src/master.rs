@@ -160,14 +160,14 @@ impl Master {
             match accepted {
                 Ok((stream, addr)) if self.slots.available_permits() > 0 => {
                     let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
-                    connections.spawn(self.clone().send_to(
+                    connections.spawn(remoting::containment::contain(self.clone().send_to(
                         stream,
                         pending.admit(addr.ip()).await,
                         acceptor.clone(),
                         authorize.clone(),
                         addr,
                         stop.clone(),
-                    ));
+                    )));
                 }
                 Ok((_, addr)) => self.log_limit_reached(addr),
                 Err(e) => {

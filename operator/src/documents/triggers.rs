@@ -72,8 +72,6 @@ impl DocumentReconciler {
                 Err(error) => tracing::debug!("watch secrets: {error}"),
             }
         }
-
-        std::future::pending().await
     }
 
     fn on_secret(&self, secret: &ObjectMeta) {
