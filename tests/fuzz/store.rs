@@ -72,7 +72,10 @@ pub fn run_damaged(input: &[u8]) {
     store.close();
     drop(store);
     let Ok(store) = Store::open(config(), Arc::new(disk)) else { panic!("cannot open what was just closed") };
-    assert_eq!(store.opened().scanned, 0, "a clean close leaves nothing to scan");
+    // Recovery cannot tell a gap in the log from one in an index file, so it searches the log at every start.
+    if !lacks_offsets(&store) {
+        assert_eq!(store.opened().scanned, 0, "a clean close leaves nothing to scan");
+    }
     read_everything(&store);
     if let Some(stored) = appended {
         let queue = store.queue("A", 0).expect("the queue of a stored message");
@@ -129,6 +132,17 @@ fn append(store: &Store, topic: &str, queue: u32) -> Option<Stored> {
     batch.push(queue, &record, 5, [store::index::keys::hash(topic, "k")].into_iter());
     store.append(&mut batch, 1_700_000_000_000).ok()?;
     batch.stored(0)
+}
+
+/// Returns whether a queue has no record for an offset before its end. Without checksums, damage to a record's topic,
+/// queue or offset causes that.
+fn lacks_offsets(store: &Store) -> bool {
+    store.topics().into_iter().any(|(topic, highest)| {
+        (0..=highest).filter_map(|id| store.queue(&topic, id)).any(|queue| {
+            let mut entries = Vec::new();
+            queue.entries(0, usize::MAX, true, &mut entries).is_ok() && (entries.len() as u64) < queue.next()
+        })
+    })
 }
 
 /// Reads every queue by offset, time and key. Damage may cause errors but no panic.
