@@ -145,4 +145,3 @@ fn when_durable(catalog: &Catalog, generation: RoleGeneration, body: &impl Binar
     let condition = progress::ack_condition(catalog, generation, catalog.store.written(), Instant::now());
     HandlerResult::bytes(body.to_bytes()).defer_until(condition)
 }
-

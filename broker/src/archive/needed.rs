@@ -63,4 +63,3 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
 
     Ok(first)
 }
-

@@ -33,4 +33,3 @@ pub(super) struct Job {
     /// The topic as it is until it is opened, and afterwards.
     pub copied: Mutex<Option<(TopicConfig, TopicConfig)>>,
 }
-

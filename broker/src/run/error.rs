@@ -58,4 +58,3 @@ pub enum RunError {
     #[error("{0}; restart this broker, which then follows the archive as a standby")]
     Demoted(String),
 }
-

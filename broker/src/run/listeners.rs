@@ -86,4 +86,3 @@ impl Sockets {
         Ok(Self { clients, slaves })
     }
 }
-

@@ -83,4 +83,3 @@ impl Tenant {
             .try_for_each(|requirement| authorizer.authorize(&account, &requirement, self.from))
     }
 }
-
