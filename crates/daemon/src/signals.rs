@@ -104,7 +104,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
         assert!(!shutdown.is_triggered());
-        let kill = std::process::Command::new("kill").arg(std::process::id().to_string()).status();
+        let kill = std::process::Command::new("sh").args(["-c", "kill $PPID"]).status();
         assert!(kill.unwrap().success());
         shutdown.wait().await;
     }

@@ -23,7 +23,7 @@ fn a_server_whose_log_is_on_a_full_disk_serves_and_stops_cleanly() {
         assert!(server.try_wait().unwrap().is_none(), "it ended");
         TcpStream::connect(("127.0.0.1", port)).is_ok()
     });
-    assert!(Command::new("kill").arg(server.id().to_string()).status().unwrap().success());
+    assert!(Command::new("sh").args(["-c", &format!("kill {}", server.id())]).status().unwrap().success());
     let status = server.wait().unwrap();
     assert!(status.success(), "{status}");
 }

@@ -74,7 +74,7 @@ fn random_logs_are_rebuilt_and_searched_exactly() {
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn rebuild_and_search_a_random_log(seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
-    let master = Fake::new(SEGMENT, if seed % 2 == 0 { Codec::default() } else { encrypted() });
+    let master = Fake::new(SEGMENT, if seed.is_multiple_of(2) { Codec::default() } else { encrypted() });
     master.set_retention(72, &[("B", 1000)]);
     let writer = master.begin().await;
     let (mut live, mut deleted) = (BTreeMap::<_, Vec<Sent>>::new(), Vec::new());
