@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use testkit::campaign::size;
 use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG};
@@ -29,6 +30,9 @@ const REPLACEMENTS: &[(&str, &str)] = &[
 const OPEN_TO_CLIENTS: &str = r#"{"acl": {"enabled": false},
     "listeners": [{"name": "internal", "type": "PodService", "port": 10911, "tls": {"mode": "Permissive"}}]}"#;
 
+/// These differ from `2m-2s-sync` only in counts and modes, so only a campaign repeats the scenario with them.
+const VARIANTS: &[&str] = &["1m-sync-flush", "2m-2s-async", "2m-async-flush", "2m-sync-flush"];
+
 /// The example of this name.
 pub fn example(name: &str) -> String {
     let file = root().join(format!("deploy/{name}.yaml"));
@@ -44,6 +48,8 @@ fn names() -> Vec<String> {
         files.filter_map(|file| Some(file.strip_suffix(".yaml")?.to_owned())).collect();
     // It has a scenario of its own; `production` is checked in the same mode.
     names.retain(|name| name != "failover");
+    let left_out = size(VARIANTS, &[]);
+    names.retain(|name| !left_out.contains(&name.as_str()));
     names.sort();
     names
 }

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::campaign::size;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name};
 use crate::examples::example;
@@ -87,8 +88,12 @@ fn upgrade(cluster: &Cluster<'_>, _: &Load) {
     }
 }
 
+/// Drains the master's node or, in a campaign, each node in turn.
 fn drains(cluster: &Cluster<'_>, _: &Load) {
-    for node in ["node1", "node2", "node3"] {
+    let pod = cluster.pod(&master(cluster)).expect("a settled cluster has its master's pod");
+    let masters_node = pod["spec"]["nodeName"].as_str().expect("a running pod has a node");
+
+    for node in size(vec![masters_node], vec!["node1", "node2", "node3"]) {
         let away = cluster.kube.cordon(node);
         // Only the cluster's pods: the load stays where it is.
         let (name, seconds) = (&cluster.name, LONG.as_secs());

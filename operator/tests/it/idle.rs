@@ -1,4 +1,4 @@
-//! Measures the cost of an idle operator. It first creates 100 clusters, each with three groups of three members,
+//! Measures the cost of an idle operator. It first creates clusters, each with three groups of three members,
 //! against an in-process API server.
 
 mod documents;
@@ -15,7 +15,6 @@ use testkit::kubernetes::{self, Request, SharedServer};
 use testkit::ports::Slot;
 use testkit::timed::is_timed;
 
-const CLUSTERS: usize = 100;
 const NAMESPACE: &str = "idle";
 /// Timeout for creating all clusters.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(400);
@@ -48,18 +47,28 @@ fn limits() -> Limits {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ten_idle_clusters_need_no_writes_few_requests_and_little_memory() {
+    measure(10).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "ten times the clusters; make chaos and make timed run it"]
 async fn hundred_idle_clusters_need_no_writes_few_requests_and_little_memory() {
+    measure(100).await;
+}
+
+async fn measure(clusters: usize) {
     let (address, store) = start_kubernetes().await;
-    create_clusters(&store);
+    create_clusters(&store, clusters);
     let dir = tempfile::tempdir().unwrap();
     let operator = Operator::start(dir.path(), address).await;
 
     let started = Instant::now();
     let created = settle(&store, &operator).await;
     let writes = count_writes(&store);
-    println!("made {CLUSTERS} clusters with {writes} writes in {:.1?}", created.duration_since(started));
-    assert_eq!(count(&store, "pods"), CLUSTERS * 12);
-    assert_eq!(count(&store, "persistentvolumeclaims"), CLUSTERS * 9);
+    println!("made {clusters} clusters with {writes} writes in {:.1?}", created.duration_since(started));
+    assert_eq!(count(&store, "pods"), clusters * 12);
+    assert_eq!(count(&store, "persistentvolumeclaims"), clusters * 9);
 
     let requests = store.lock().requests.len();
     let (reconciles, time) = (operator.reconciles().await, operator.cpu());
@@ -79,7 +88,7 @@ async fn hundred_idle_clusters_need_no_writes_few_requests_and_little_memory() {
     assert_eq!(count_writes(&store), writes, "{new_requests:?}");
     assert!(total <= MAX_REQUESTS, "{total} requests: {new_requests:?}");
     assert!(
-        reconciles.count() >= CLUSTERS as u64,
+        reconciles.count() >= clusters as u64,
         "every cluster must be reconciled: {}",
         reconciles.count()
     );
@@ -109,8 +118,8 @@ fn path(plural: &str, name: &str) -> String {
 }
 
 /// Creates the `RocketMQCluster` objects.
-fn create_clusters(store: &SharedServer) {
-    for index in 0..CLUSTERS {
+fn create_clusters(store: &SharedServer, clusters: usize) {
+    for index in 0..clusters {
         let name = format!("c{index:02}");
         let cluster = json!({
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,

@@ -451,7 +451,7 @@ impl Injector {
             "-p",
             &pid,
         ]);
-        Injector(strace.stdin(Stdio::null()).spawn().expect("strace is installed; run tests/setup test"))
+        Injector(strace.stdin(Stdio::null()).spawn().expect("strace is installed; run tests/setup compat"))
     }
 }
 

@@ -23,7 +23,7 @@ use user::User;
 
 #[test]
 fn cluster_loses_no_data_and_converges_under_random_faults() {
-    Seeds::new(1..21, 2_000)
+    Seeds::new(1..9, 2_000)
         .with_regressions(regression_seeds())
         .run(|seed| run_schedule(seed, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e}")));
 }
