@@ -71,13 +71,12 @@ pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Checkpoint<T>>> {
     read(store, &entry).map(Some)
 }
 
-/// Returns the progress of the last checkpoint that ends at or before a physical offset, or the default if there is
-/// none.
-pub fn last_up_to<T: Progress>(store: &Store, end: u64) -> io::Result<T> {
-    let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE) else { return Ok(T::default()) };
+/// Returns the last checkpoint that ends at or before a physical offset, or the default if there is none.
+pub fn last_up_to<T: Progress>(store: &Store, end: u64) -> io::Result<Checkpoint<T>> {
+    let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE) else { return Ok(Checkpoint::default()) };
     let is_within = |entry: &Entry| entry.physical + u64::from(entry.size) <= end;
     let last = first_entry(&queue, partition_point(&queue, is_within)?.saturating_sub(1))?;
-    last.filter(is_within).map_or_else(|| Ok(T::default()), |entry| Ok(read(store, &entry)?.progress))
+    last.filter(is_within).map_or_else(|| Ok(Checkpoint::default()), |entry| read(store, &entry))
 }
 
 fn read<T: Progress>(store: &Store, entry: &Entry) -> io::Result<Checkpoint<T>> {

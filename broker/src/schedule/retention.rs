@@ -4,7 +4,7 @@
 use std::io;
 
 use protocol::names::{HALF_TOPIC, SCHEDULE_TOPIC};
-use store::Queue;
+use store::{Queue, Store};
 use tracing::warn;
 
 use super::checkpoint::{self, Checkpoint, Delayed, Progress};
@@ -33,8 +33,8 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     let store = &replica.store;
     // Read first, so that records appended from here on come after it.
     let end = store.written();
-    let delayed = checkpoint::last::<Delayed>(store)?;
-    let transactions = checkpoint::last::<TransactionProgress>(store)?;
+    let delayed = last_confirmed::<Delayed>(store)?;
+    let transactions = last_confirmed::<TransactionProgress>(store)?;
     // A power loss could drop a delivery, and then its pending record is needed again.
     if !is_durable(replica, &delayed) || !is_durable(replica, &transactions) {
         return Ok(None);
@@ -62,6 +62,11 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
     }
 
     Ok(Some(first))
+}
+
+/// A failover may truncate unconfirmed deliveries, and then their pending records are needed again.
+fn last_confirmed<T: Progress>(store: &Store) -> io::Result<Option<Checkpoint<T>>> {
+    checkpoint::exists::<T>(store).then(|| checkpoint::last_up_to(store, store.confirmed())).transpose()
 }
 
 fn is_durable<T: Progress>(replica: &Replica, saved: &Option<Checkpoint<T>>) -> bool {
@@ -106,6 +111,29 @@ mod tests {
         checkpoint::write(&broker, generation, &Delayed { next: BTreeMap::from([(0, 1)]) }).unwrap();
         assert_eq!(first_pending(&broker).unwrap(), None, "a power loss would undo the delivery");
         store.flush_now();
+        assert_eq!(first_pending(&broker).unwrap(), Some(store.written()));
+    }
+
+    #[test]
+    fn pending_record_is_retained_until_its_delivery_is_confirmed() {
+        assert_retained_until_confirmed(SCHEDULE_TOPIC, Delayed { next: BTreeMap::from([(0, 1)]) });
+        assert_retained_until_confirmed(HALF_TOPIC, TransactionProgress { from: 1, ..Default::default() });
+    }
+
+    fn assert_retained_until_confirmed<T: Progress>(topic: &'static str, delivered: T) {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let store = &broker.store;
+        checkpoint::write(&broker, store.role_generation(), &T::default()).unwrap();
+        let pending_at = store.written();
+        put(&broker, topic);
+        store.confirm(store.written(), &mut |_, _| ());
+
+        checkpoint::write(&broker, store.role_generation(), &delivered).unwrap();
+        store.flush_now();
+        assert_eq!(first_pending(&broker).unwrap(), Some(pending_at), "a failover would undo the delivery");
+
+        store.confirm(store.written(), &mut |_, _| ());
         assert_eq!(first_pending(&broker).unwrap(), Some(store.written()));
     }
 }

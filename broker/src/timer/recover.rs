@@ -71,6 +71,6 @@ pub fn first_needed(replica: &Replica) -> io::Result<Option<u64>> {
 
     // A power loss or a truncation may drop a copy or a delivery, and then its source is needed again.
     let safe = store.flushed_offset().min(store.confirmed());
-    let from = checkpoint::last_up_to::<Frontier>(store, safe)?.from;
+    let from = checkpoint::last_up_to::<Frontier>(store, safe)?.progress.from;
     Ok(queue.first_from(queue.offset_from(from)?)?.map(|first| first.physical))
 }
