@@ -139,9 +139,11 @@ impl Scheduler {
             ))
         };
 
+        // The clock may have gone back, and retention may have deleted the checkpoint that covered the delivery.
+        let may_be_delivered =
+            self.frontier.has_reached(handle.due_ms) || handle.due_ms <= replica.store.last_store_time();
         if handle.due_ms <= now_ms
-            || self.frontier.has_reached(handle.due_ms)
-                && !self.is_pending(handle).map_err(ResponseError::failed)?
+            || may_be_delivered && !self.is_pending(handle).map_err(ResponseError::failed)?
         {
             return invalid("the message is already due");
         }
@@ -176,8 +178,7 @@ impl Scheduler {
         }
     }
 
-    /// Returns whether a message is still pending although the frontier has passed its time, because it was sent after
-    /// the clock went back.
+    /// Returns whether a message is still pending although its time was reached before the clock went back.
     fn is_pending(&mut self, handle: &RecallHandle) -> io::Result<bool> {
         while !self.index.catch_up(&self.queue, &self.frontier)? {}
         // The clock may have gone back between two batches of this millisecond.
