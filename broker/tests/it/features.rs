@@ -48,15 +48,18 @@ const STEPS: usize = 80;
 
 #[test]
 fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
-    run_seeds(Seeds::new(0..300, 10_000), |simulation| {
-        (0..STEPS).for_each(|_| simulation.step());
-        simulation.settle();
-    });
+    run_seeds(
+        Seeds::new(0..300, 10_000).with_regressions([2013284500, 2013284594, 2013285327]),
+        |simulation| {
+            (0..STEPS).for_each(|_| simulation.step());
+            simulation.settle();
+        },
+    );
 }
 
 #[test]
 fn random_faults_deliver_timers_once_and_on_time_unless_recalled() {
-    run_seeds(Seeds::new(0..100, 10_000), |simulation| {
+    run_seeds(Seeds::new(0..100, 10_000).with_regressions([663510130]), |simulation| {
         (0..2 * STEPS).for_each(|_| simulation.step_with_timers());
         simulation.settle_with_timers();
     });

@@ -194,7 +194,8 @@ impl Checker {
 
     fn mark_resolved(&mut self, physical: u64, offsets: &str) {
         for offset in offsets.split(',').filter_map(|text| text.parse::<i64>().ok()) {
-            let half = self.halves.values_mut().find(|half| half.offset == offset);
+            // A slave that copied a log without half messages numbers them from 0 again.
+            let half = self.halves.values_mut().rfind(|half| half.offset == offset);
             half.expect("only halves are listed").resolved_at.get_or_insert(physical);
         }
     }

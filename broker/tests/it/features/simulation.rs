@@ -72,7 +72,7 @@ pub struct Simulation {
     counted: BTreeMap<u64, usize>,
     /// Timers as their producer knows them: id, topic, handle.
     handles: Vec<(u64, &'static str, String)>,
-    /// Minimum log end of a promoted slave. A slave without the timer copies would have retained their sources.
+    /// Minimum log end of a promoted slave. A slave without the deliveries and copies would have retained their sources.
     min_log_end: u64,
     turn: usize,
     checker: Checker,
@@ -415,9 +415,16 @@ impl Simulation {
     }
 
     fn run_retention(&mut self) {
+        let old_begin = self.broker.store.begin();
         retention::update_hold(&self.broker);
         self.broker.store.enforce_retention(self.now);
-        let (begin, used) = (self.broker.store.begin(), self.broker.store.used_percent());
+
+        let begin = self.broker.store.begin();
+        if begin > old_begin {
+            self.min_log_end = self.broker.store.flushed_offset();
+        }
+
+        let used = self.broker.store.used_percent();
         self.log_step(format!("the log begins at {begin}, {used} percent used"));
     }
 

@@ -12,7 +12,6 @@ impl Simulation {
         self.record_time();
         // The first step may truncate the topic records, so the checker must read them first.
         self.checker.read(&self.broker.store, self.now);
-        let begin = self.broker.store.begin();
         match self.random.below(100) {
             0..25 => self.send_timer(),
             25..33 => self.recall(),
@@ -39,9 +38,6 @@ impl Simulation {
             // Other pending messages block retention, so half of the runs have none.
             _ if self.seed.is_multiple_of(2) => self.send(""),
             _ => self.step(),
-        }
-        if self.broker.store.begin() > begin {
-            self.min_log_end = self.broker.store.flushed_offset();
         }
         self.checker.read(&self.broker.store, self.now);
     }
