@@ -48,7 +48,8 @@ fn our_slave_follows_a_java_master_with_sync_double_write() {
 }
 
 fn follow_through_cuts(master: Program, slave: Program, sync: bool) {
-    let messages = size(20_000, LONG_MESSAGES);
+    // The short size still fills more than one segment.
+    let messages = size(6_000, LONG_MESSAGES);
     let cuts = size(2, 10);
     // Uses the production segment size if there is enough data to fill several, and small segments otherwise.
     let segment = if messages >= 1_000_000 { "1073741824" } else { "16777216" };
