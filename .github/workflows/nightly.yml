@@ -9,9 +9,8 @@ permissions:
   contents: read
 
 env:
-  # Both save disk space and time.
+  # It saves disk space and time.
   CARGO_INCREMENTAL: "0"
-  CARGO_PROFILE_DEV_DEBUG: "false"
 
 jobs:
   suite:
