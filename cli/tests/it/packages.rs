@@ -25,9 +25,15 @@ fn run(command: &mut Command) {
 
 #[test]
 fn each_package_serves_from_an_empty_directory() {
+    // Symbols are a third of an unoptimised binary, and each package would compress them.
+    let directory = tempfile::tempdir().unwrap();
+    let gantry = directory.path().join("gantry");
+    run(Command::new("strip").arg("-o").arg(&gantry).arg(env!("CARGO_BIN_EXE_gantry")));
+
     let packages = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/packages");
-    run(Command::new(script).arg(packages.path()).env("GANTRY", env!("CARGO_BIN_EXE_gantry")));
+    run(Command::new(script).arg(packages.path()).env("GANTRY", gantry));
+
     let mut kinds = BTreeSet::new();
     for package in std::fs::read_dir(packages.path()).unwrap().map(|entry| entry.unwrap().path()) {
         let kind = package.extension().unwrap().to_str().unwrap().to_owned();
