@@ -19,6 +19,17 @@ pub const NEXT_VERSION: &str = "0.2.1";
 /// Image name prefix under which nodes find the preloaded images without pulling.
 pub const PREFIX: &str = "docker.io/library/";
 
+/// The operator's image must be the first.
+const IMAGES: &[&str] = &[
+    "gantry-operator",
+    "gantry",
+    "gantry-broker",
+    "gantry-controller",
+    "gantry-gateway",
+    "gantry-namesrv",
+    "gantry-proxy",
+];
+
 /// Builds the images, starts the nodes and installs the operator; with `keep`, all of it stays.
 pub fn up(keep: bool) -> (Kube, Teardown) {
     let down = Teardown::new(keep);
@@ -69,30 +80,32 @@ pub fn helm(args: &str) {
 /// the images that are shipped instead, which takes a release build.
 fn images() -> Vec<PathBuf> {
     let directory = root().join("target/images-e2e");
-    let is_release = match std::env::var("E2E_IMAGES").as_deref() {
-        Ok("release") => true,
+    let mut archives = match std::env::var("E2E_IMAGES").as_deref() {
+        Ok("release") => build_release_images(&directory),
         Ok(other) => panic!("E2E_IMAGES={other}: the only value is release"),
-        Err(_) => false,
+        Err(_) => IMAGES.iter().map(|name| pack_image(name, &directory)).collect(),
     };
-    let upgraded = ["gantry-broker", "gantry-namesrv", "gantry-controller", "gantry-proxy"];
-    let all = [&["gantry-operator", "gantry", "gantry-gateway"][..], &upgraded].concat();
-    let mut archives = Vec::new();
-    for (version, names) in [(VERSION, &all[..]), (NEXT_VERSION, &upgraded)] {
-        let directory = directory.join(version);
-        if is_release {
-            run(Command::new(root().join("deploy/images")).arg(&directory).env("VERSION", version));
-        }
-        for name in names {
-            let archive = directory.join(format!("{name}.tar"));
-            if !is_release {
-                let mut pack = Command::new(here().join("kube/program-image"));
-                run(pack.arg(program(name)).arg(format!("library/{name}:{version}")).arg(&archive));
-            }
-            archives.push(archive);
-        }
-    }
+
     archives.push(run(&mut Command::new(here().join("kube/client-image"))).trim().into());
     archives
+}
+
+fn build_release_images(directory: &Path) -> Vec<PathBuf> {
+    let mut archives = Vec::new();
+    for version in [VERSION, NEXT_VERSION] {
+        let directory = directory.join(version);
+        run(Command::new(root().join("deploy/images")).arg(&directory).env("VERSION", version));
+        archives.extend(IMAGES.iter().map(|name| directory.join(format!("{name}.tar"))));
+    }
+    archives
+}
+
+/// Both versions are tags of one archive, so that each node imports the program once.
+fn pack_image(name: &str, directory: &Path) -> PathBuf {
+    let archive = directory.join(format!("{name}.tar"));
+    let image = format!("library/{name}:{VERSION},{NEXT_VERSION}");
+    run(Command::new(here().join("kube/program-image")).arg(program(name)).arg(image).arg(&archive));
+    archive
 }
 
 /// Tears down the Kubernetes cluster when dropped. A helper shell waits for its input to close, so teardown also

@@ -13,6 +13,9 @@ pub use tests::command::output as run;
 /// Each poll costs the API server a few milliseconds.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The scenarios start `kubectl` hundreds of times. With Go's default, each collects garbage several times.
+const KUBECTL_GOGC: &str = "800";
+
 /// A running cluster of nodes.
 pub struct Kube {
     kubectl: PathBuf,
@@ -41,6 +44,7 @@ impl Kube {
             .args(["-c", "\"$0\" \"$@\" </dev/null & cat >/dev/null; kill $!"])
             .arg(&kubectl)
             .args(["--kubeconfig", &config, "proxy", "--port=0"])
+            .env("GOGC", KUBECTL_GOGC)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -56,7 +60,7 @@ impl Kube {
     /// Returns the command `kubectl` for this cluster.
     pub fn kubectl(&self) -> Command {
         let mut command = Command::new(&self.kubectl);
-        command.args(["--kubeconfig", &self.config]);
+        command.args(["--kubeconfig", &self.config]).env("GOGC", KUBECTL_GOGC);
         command
     }
 

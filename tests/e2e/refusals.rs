@@ -85,6 +85,13 @@ impl ExpectedRejection<'_> {
                 cluster.until_condition("SpecAccepted", "False", reason, LONG)
             }
         };
+
+        // The valid manifest has pods, which would slow down the other scenarios.
+        if let [good, _] = documents[..] {
+            let name = Cluster::named(kube, namespace, good).name;
+            kube.ctl(&format!("delete rktmq -n {namespace} {name} --wait=false"));
+        }
+
         if message.contains(self.field) && message.contains(self.words) {
             Ok(())
         } else {

@@ -4,13 +4,17 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use testkit::wait::poll;
+
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, restarts};
-use crate::kube::{Kube, during, run, script, until};
+use crate::kube::{Kube, during, run, script};
 use crate::load::Options;
 use crate::say;
 
 /// How long to check that nothing changes.
 const OBSERVATION_TIME: Duration = Duration::from_secs(15);
+/// The kubelet takes up to a minute to finish a resize, and each call of the storage driver starts `kubectl`.
+const RESIZE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Runs each case in turn on one cluster and verifies its messages at the end.
 pub fn volumes(kube: &Kube, namespace: &str) -> String {
@@ -72,7 +76,7 @@ fn lost(cluster: &Cluster<'_>) -> String {
 fn grown(cluster: &Cluster<'_>) -> String {
     cluster.patch(r#"{"brokers": {"storage": {"size": "2Gi"}}}"#);
     let Cluster { kube, namespace, .. } = cluster;
-    until("PVCs and templates have 2Gi", LONG, || {
+    poll("PVCs and templates have 2Gi", LONG, RESIZE_INTERVAL, || {
         run(script().arg("resize"));
         let claims = kube.list(&format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"));
         let sets = kube.list(&format!("/apis/apps/v1/namespaces/{namespace}/statefulsets"));

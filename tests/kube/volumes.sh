@@ -26,15 +26,18 @@ Y
 # volumes COUNT SIZE: provides COUNT free volumes per node and class. Expandable volumes have 1Gi, so that PVCs can outgrow them.
 # Movable volumes are accessible from all nodes, like network storage. Released volumes are wiped and reused.
 volumes() {
-  local count=$1 size=$2 name phase i class free k
+  local count=$1 size=$2 name phase i class free k released=()
   local -A taken=() available=()
   while read -r name phase; do
     case $phase in
-      Released) kubectl delete pv "$name" >/dev/null; rm -rf "$run/volumes/$name" ;;
+      Released) released+=("$name") ;;
       Available) taken[$name]=1; available[${name%-*}]=$((${available[${name%-*}]:-0} + 1)) ;;
       *) [ -z "$name" ] || taken[$name]=1 ;;
     esac
   done <<<"$(kubectl get pv -o jsonpath='{range .items[*]}{.metadata.name}{" "}{.status.phase}{"\n"}{end}')"
+  [ ${#released[@]} = 0 ] || kubectl delete pv "${released[@]}" >/dev/null
+  for name in "${released[@]}"; do rm -rf "$run/volumes/$name"; done
+
   for i in $(nodes); do for class in local expandable movable; do
     free=${available[$class-$i]:-0} k=0
     while [ "$free" -lt "$count" ]; do
