@@ -18,8 +18,9 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
     let more = format!(
         "    autoCreateTopics: true
   listeners:
-  - {{ name: internal, type: PodService, port: 10911 }}
-  - {{ name: node, type: NodePort, port: 20911, nodePort: {{ addressType: InternalIP }} }}
+  - {{ name: internal, type: PodService, port: 10911, networkPolicyPeers: [{{ namespaceSelector: {{}} }}] }}
+  - {{ name: node, type: NodePort, port: 20911, nodePort: {{ addressType: InternalIP }},
+      nameServerPort: 9877, networkPolicyPeers: [{{ ipBlock: {{ cidr: 10.196.0.0/14 }} }}] }}
   - {{ name: named, type: Template, port: 30911, advertised: {{ hostTemplate: \"{{pod}}-named.{namespace}.svc\" }} }}
 "
     );

@@ -1,7 +1,8 @@
-//! Drains the nodes one at a time and checks that a cluster with synchronous replication keeps accepting sends.
+//! Drains nodes and checks that a cluster with synchronous replication keeps accepting sends.
 
 use std::time::Duration;
 
+use testkit::campaign::size;
 use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG, Manifest, pod_name};
@@ -12,15 +13,17 @@ use crate::say;
 /// Longest allowed gap between acknowledgements: one send to a stopping master plus its retry on another group.
 const MAX_ACK_GAP: Duration = Duration::from_secs(5);
 
-/// Drains each node in turn with `kubectl drain`, then uncordons it.
+/// Drains the node of a master with `kubectl drain`, then uncordons it. A campaign drains each node in turn.
 pub fn drains(kube: &Kube, namespace: &str) -> String {
     let more = "    replication: { mode: Sync }\n    scheduling: { antiAffinity: Required }\n";
     let storage = "size: 1Gi, storageClassName: movable";
     let manifest = Manifest { name_servers: 2, groups: 3, storage, more, ..Manifest::named("drained") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let master = cluster.pod(&cluster.broker(0, 0)).expect("a Ready cluster has its master's pod");
+    let masters_node = master["spec"]["nodeName"].as_str().expect("a running pod has a node");
+
     let mut figures = Vec::new();
-    for node in 1..=3 {
-        let node = format!("node{node}");
+    for node in size(vec![masters_node], vec!["node1", "node2", "node3"]) {
         let on_it = |cluster: &Cluster<'_>| -> Vec<String> {
             let pods = cluster.pods("drained-broker-").into_iter();
             pods.filter(|pod| pod["spec"]["nodeName"] == *node).map(|pod| pod_name(&pod).to_owned()).collect()
@@ -33,7 +36,7 @@ pub fn drains(kube: &Kube, namespace: &str) -> String {
             "drain {node} --pod-selector=gantry.rs/cluster=drained --delete-emptydir-data --timeout={}s",
             LONG.as_secs()
         );
-        let cordon = kube.cordon(&node);
+        let cordon = kube.cordon(node);
         run(kube.kubectl().args(args.split_whitespace()));
         assert_eq!(on_it(&cluster), Vec::<String>::new());
         cluster.until_settled(LONG);
@@ -52,5 +55,5 @@ pub fn drains(kube: &Kube, namespace: &str) -> String {
         missing => Err(format!("{missing} are missing")),
     });
     let ledger = load.verify();
-    format!("3 nodes drained, at most {} ms without SEND_OK; {}", figures.join(", "), ledger.summary())
+    format!("at most {} ms without SEND_OK per drain; {}", figures.join(", "), ledger.summary())
 }

@@ -30,8 +30,10 @@ const REPLACEMENTS: &[(&str, &str)] = &[
 const OPEN_TO_CLIENTS: &str = r#"{"acl": {"enabled": false},
     "listeners": [{"name": "internal", "type": "PodService", "port": 10911, "tls": {"mode": "Permissive"}}]}"#;
 
-/// These differ from `2m-2s-sync` only in counts and modes, so only a campaign repeats the scenario with them.
-const VARIANTS: &[&str] = &["1m-sync-flush", "2m-2s-async", "2m-async-flush", "2m-sync-flush"];
+/// These differ from `quickstart` only in counts, modes and listeners, which other scenarios cover. Only a campaign
+/// repeats this scenario with them.
+const VARIANTS: &[&str] =
+    &["1m-sync-flush", "2m-2s-async", "2m-2s-sync", "2m-async-flush", "2m-sync-flush", "listeners"];
 
 /// The example of this name.
 pub fn example(name: &str) -> String {
@@ -65,7 +67,7 @@ pub fn ready(kube: &Kube, namespace: &str) -> String {
     format!("3 groups of 2 from apply to Ready in {:.1} s", time.as_secs_f64())
 }
 
-/// Every example, one after the other: each starts a client with dozens of threads.
+/// Checks one example after the other: each starts a client with dozens of threads.
 pub fn checks(kube: &Kube, namespace: &str) -> String {
     let figures: Vec<String> = names().iter().map(|name| check(kube, namespace, name)).collect();
     figures.join(", ")

@@ -114,7 +114,7 @@ fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
     cluster.scale(3);
     let mut random = testkit::random::Random::new(seed());
-    let times = size(5, 10);
+    let times = size(2, 10);
     for _ in 0..times {
         std::thread::sleep(Duration::from_millis(random.below(3000) as u64));
         kill_operator(cluster.kube);

@@ -25,7 +25,7 @@ pub fn leftovers(kube: &Kube, namespace: &str) -> String {
     };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let clean = templates(&cluster);
-    let rounds = size(10, 60);
+    let rounds = size(3, 60);
     for _ in 0..rounds {
         cluster.patch(WITH);
         until("a StatefulSet has the container", LONG, || {
