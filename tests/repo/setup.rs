@@ -53,13 +53,13 @@ impl Machine {
 
 #[test]
 fn missing_packages_are_installed_together_and_named_on_failure() {
-    let machine = Machine::without(&["shellcheck", "chromium", "javac"]);
+    let machine = Machine::without(&["npm", "chromium", "javac"]);
     let errors = machine.fails("setup", &["compat"]);
-    let install = "install -y --no-install-recommends shellcheck default-jdk-headless chromium";
+    let install = "install -y --no-install-recommends npm default-jdk-headless chromium";
     let calls = fs::read_to_string(machine.0.path().join("cache/apt-get")).unwrap();
     assert_eq!(calls, format!("update\n{install}\n"));
     let expected = format!(
-        "missing: shellcheck, a JDK 17 or newer, Chromium. install with: sudo sh -c 'apt-get update && apt-get {install}'\n"
+        "missing: npm, a JDK 17 or newer, Chromium. install with: sudo sh -c 'apt-get update && apt-get {install}'\n"
     );
     assert!(errors.ends_with(&expected), "{errors}");
 }
