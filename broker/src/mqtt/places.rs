@@ -103,8 +103,11 @@ mod tests {
 
     #[test]
     fn the_oldest_row_is_at_the_first_place_of_a_full_index() {
-        let (mut state, mut random) = (State::default(), Random::new(seed()));
-        let (mut by_row, mut index) = (HashMap::new(), BTreeSet::new());
+        let mut state = State::default();
+        let mut random = Random::new(seed());
+        let mut by_row = HashMap::new();
+        let mut index = BTreeSet::new();
+
         for step in 0..8 * ROWS_PER_SCAN as u64 {
             let (place, number) = (Place { offset: step / 7, bytes: 0 }, random.below(ROWS_PER_SCAN as u64));
             let key = match random.below(6) {
