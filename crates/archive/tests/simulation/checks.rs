@@ -19,6 +19,8 @@ const GRACE_MS: i64 = 23 * HOUR_MS;
 pub struct Moment {
     pub time_ms: i64,
     tip: Id,
+    claim: Option<u64>,
+    epoch: u64,
     /// The highest offset that the consumer has ever committed.
     offset: u64,
 }
@@ -40,7 +42,8 @@ impl World {
             && broker.skew_ms == 0
             && broker.confirmed == broker.disk.end()
         {
-            lead.moments.push(Moment { time_ms, tip, offset });
+            let claim = broker.disk.record.claim;
+            lead.moments.push(Moment { time_ms, tip, claim, epoch: lead.epoch, offset });
         }
     }
 
@@ -179,11 +182,14 @@ pub async fn restore(copy: &Handle, follower: &mut Follower) -> Checked {
         .check_follower(COPY, journal.state(), goal.time_ms)
         .map_err(|why| format!("the restore to {moment:?}: {why}"))?;
     let disk = &world.brokers[COPY].disk;
-    // An unclean election may bring back a record that was stored before that time, and that a failover had discarded.
+    // An election may bring back a record that was stored before that time, and that the master of that time lacked.
+    // A clean election does so only if it returns to a former master, which still has its unconfirmed records.
     let is_revived = |tip: Id| {
-        world.witness.unclean_elections > 0
+        let node = &world.ledger.nodes[tip];
+        let is_of_former_master = node.claim == moment.claim && node.epoch < moment.epoch;
+        (is_of_former_master || world.witness.unclean_elections > 0)
             && world.ledger.history(Some(tip)).any(|id| id == moment.tip)
-            && world.ledger.nodes[tip].time_ms <= moment.time_ms
+            && node.time_ms <= moment.time_ms
     };
     ensure(disk.tip.is_some_and(|tip| tip == moment.tip || is_revived(tip)), || {
         format!("the restore to {moment:?} ends with {:?}", disk.tip)
