@@ -12,7 +12,8 @@ use crate::header::{ExtFields, Header, LANGUAGE_JAVA, Serialization, language_by
 const WORD: usize = 8;
 
 /// Decodes a header. Its custom fields borrow from `entries`, whose content is overwritten.
-#[inline]
+// Inlined into a connection's loop, it takes about 5 % more instructions.
+#[inline(never)]
 pub(crate) fn decode<'a>(text: &'a [u8], entries: &'a mut Vec<u8>) -> Option<Header<'a>> {
     if !text.is_ascii() && str::from_utf8(text).is_err() {
         return None;
