@@ -27,7 +27,12 @@ spec:
     replicasPerGroup: 3
     replication: { mode: Controller, minInSyncReplicas: 2 }
     flush: { mode: Sync }
-    storage: { size: 500Gi, storageClassName: fast-ssd, onLostVolume: Replace, fileReservedTime: 168h }
+    storage:
+      size: 500Gi
+      storageClassName: fast-ssd
+      onLostVolume: Replace
+      fileReservedTime: 168h
+      whenFull: RejectSends
     resources: { requests: { cpu: "2", memory: 8Gi }, limits: { memory: 8Gi } }
     scheduling:
       antiAffinity: Required

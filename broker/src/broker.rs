@@ -25,6 +25,7 @@ use crate::archive::work::ArchiveWork;
 use crate::clock::now_ms;
 use crate::connection::client_calls::Relay;
 use crate::connection::identities::Callers;
+use crate::lifecycle::features::{self, RecordedFeatures};
 use crate::lifecycle::identity::Identity;
 use crate::lite::{Lite, LiteContext};
 use crate::metrics::stats::Stats;
@@ -60,6 +61,8 @@ pub struct Broker {
     pub tls: Tls,
     /// Identifies the owner of the store directory.
     pub identity: Identity,
+    /// The features that the store directory lists.
+    features: RecordedFeatures,
     /// Slaves that this broker, as the master, has rejected.
     pub joins: Joins,
     /// Authentication and authorization.
@@ -190,6 +193,7 @@ impl Broker {
             send_reply: Prepared::new(&[("MSG_REGION", &config.region), ("TRACE_ON", "true")]),
             joins: Joins::default(),
             identity: Identity::open(config)?,
+            features: RecordedFeatures::load(config),
             registrations: RegistrationState::default(),
             requests,
             waiting_for_slaves: AtomicUsize::new(0),
@@ -233,6 +237,14 @@ impl Broker {
         Ok(changes)
     }
 
+    /// Records in the store which features it uses, so that a release without one refuses it. May block on disk I/O.
+    pub fn record_features(&self) {
+        let used = || features::used(self, &self.live.load(), &self.users);
+        if let Err(e) = self.features.record(&self.identity, &self.config, used) {
+            tracing::warn!("cannot record the store's features in store.json, retrying: {e}");
+        }
+    }
+
     /// Pushes live settings to the components that keep their own copy.
     fn apply(&self, settings: &LiveSettings) {
         let master = self.role.master();
@@ -266,6 +278,7 @@ impl Broker {
         for change in changes {
             info!(target: "audit", key = change.key, before = change.before, now = change.now, "setting changed");
         }
+        self.record_features();
         if changes.iter().any(|change| REGISTRATION_KEYS.contains(&change.key)) {
             self.changed.notify_one();
         }

@@ -4,6 +4,7 @@ mod archive_wait;
 pub mod auth;
 pub mod caller;
 pub mod client_calls;
+pub mod consumer_acks;
 pub mod error;
 pub(crate) mod forward;
 pub mod identities;

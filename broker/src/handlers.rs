@@ -9,6 +9,8 @@ pub mod pull_message;
 pub mod queue_offset;
 pub mod recall_message;
 pub mod resend_dead_letter;
+pub mod resolved_transactions;
 pub mod send_back;
 pub mod send_message;
 pub mod send_reply;
+pub mod store_dead_letters;

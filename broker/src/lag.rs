@@ -43,8 +43,8 @@ impl Progress {
     }
 }
 
-/// Returns the topics that a group has offsets on, and its retry topics that have messages but no offsets. The latter
-/// hold the messages of consumers that died before they had read any retry.
+/// Returns the topics that a group has offsets on or has lost messages of, and its retry topics that have messages but
+/// no offsets. The latter hold the messages of consumers that died before they had read any retry.
 pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
     let topics = catalog.offsets.topics_of(group);
     let of_pops = topics.iter().flat_map(|topic| Source::RETRIES.map(|source| source.topic(topic, group)));
@@ -55,7 +55,7 @@ pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
             && catalog.offsets.groups_of(topic).is_empty()
     };
     let unread: Vec<String> = of_pops.chain([names::retry_topic(group)]).filter(is_unread).collect();
-    topics.into_iter().chain(unread).collect()
+    topics.into_iter().chain(unread).chain(catalog.offsets.subscriptions.topics_with_losses(group)).collect()
 }
 
 /// Returns a group's progress in the first `queues` queues of a topic, in the order of their ids.

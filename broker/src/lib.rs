@@ -11,6 +11,8 @@
 //! | [`schedule`], [`timer`] | delay levels, retries, dead letters and timer messages |
 //! | [`transactions`] | half messages, their commit or rollback, and transaction checks |
 //! | [`pop`], [`lite`] | POP consumption and lite topics |
+//! | [`consumption`] | start times, retries after a change of SDK, and messages that were deleted unread |
+//! | `peers` | connections to the masters of the other broker groups |
 //! | [`mqtt`] | sessions, retained messages and wills of the gateways' clients |
 //! | [`role`], [`name_servers`] | the master and slave roles, registration with name servers |
 //! | [`mod@archive`] | backup to object storage, restores, long retention and standby sites |
@@ -27,6 +29,7 @@ pub mod archive;
 pub mod broker;
 pub mod clock;
 pub mod connection;
+pub mod consumption;
 pub mod disk_health;
 pub mod filter;
 pub mod handlers;
@@ -37,6 +40,7 @@ pub mod metadata;
 pub mod metrics;
 pub mod mqtt;
 pub mod name_servers;
+mod peers;
 pub mod pop;
 pub mod reads;
 pub mod repair;

@@ -1,6 +1,7 @@
 //! Lifecycle of a broker process as the operator sees it: its phase and its live settings. Live settings are accepted
 //! from a file or the admin port even before the broker starts, because they determine its role and its expected store.
 
+pub mod features;
 pub mod identity;
 pub mod status;
 

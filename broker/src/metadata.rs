@@ -14,6 +14,7 @@
 //! | `deleteGroup` | `{"group", "cleanOffset"}` |
 //! | `offsets` | `{"key": "topic@group", "queues": {"0": 8}}`: sets these queues; null removes all offsets of the key |
 //! | `resetOffsets` | `{"key": "topic@group", "queues": {"0": 8}}`: also applies to running consumers |
+//! | `subscription` | `{"key": "topic@group", "value": Subscription}`: keeps the queues that it does not list; null removes the key |
 //! | `putRequestMode` | `SetMessageRequestMode` |
 //! | `putUser` | `StoredUser`: a user with its ACLs and sealed passwords |
 //! | `deleteUser` | `{"name"}` |
@@ -29,6 +30,7 @@ use access::StoredUser;
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::lock::LockBatch;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::subscriptions::Subscription;
 use protocol::bodies::topic_config::TopicConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -83,6 +85,13 @@ pub enum Change {
         key: String,
         /// Offset by queue id.
         queues: BTreeMap<i32, i64>,
+    },
+    /// A group got a start time on a topic, or retention deleted messages that it had not consumed.
+    Subscription {
+        /// `topic@group`.
+        key: String,
+        /// `None` removes it.
+        value: Option<Subscription>,
     },
     /// A group's request mode (pull or POP) was set for a topic.
     PutRequestMode(SetMessageRequestMode),
@@ -158,6 +167,14 @@ fn split(change: Change) -> Vec<Change> {
         }
         Change::ResetOffsets { key, queues } if queues.len() > MAX_QUEUES => {
             chunked(queues, &|queues| Change::ResetOffsets { key: key.clone(), queues })
+        }
+        Change::Subscription { key, value: Some(whole) } if whole.counted_to.len() > MAX_QUEUES => {
+            let queues = Vec::from_iter(whole.counted_to);
+            let part = |queues: &[(u32, u64)]| {
+                let part = Subscription { counted_to: queues.iter().copied().collect(), ..whole };
+                Change::Subscription { key: key.clone(), value: Some(part) }
+            };
+            queues.chunks(MAX_QUEUES).map(part).collect()
         }
         other => vec![other],
     }

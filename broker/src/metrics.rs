@@ -15,6 +15,7 @@
 //! | `retried_messages`, `dead_letters` {group} | total messages in a group's retry and dead-letter topics |
 //! | `consumed_messages_total`, `failed_messages_total` {group} | a master: consumption results per group |
 //! | `consumer_lag_messages`, `consumer_lag_seconds` {broker, group, topic}, `consumer_lag_*` | a master: consumer lag |
+//! | `deleted_unread_messages`, `deleted_unread_timestamp_seconds` {broker, group, topic} | a master: messages that retention deleted unread |
 //! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
 //! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
 //! | `filter_expressions`, `filter_expressions_refused_total` | SQL92 expressions of consumers |

@@ -39,10 +39,12 @@ use std::io;
 use std::ops::Deref;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use daemon::access::Access;
 use parking_lot::RwLock;
 use protocol::codes::ResponseCode;
+use protocol::pop::Source;
 use tracing::warn;
 
 pub(crate) use self::checkpoint::snapshot_position;
@@ -55,6 +57,11 @@ use crate::tables::catalog::Catalog;
 use crate::timer::Timers;
 use state::{PopState, Position, Scope};
 use waiters::Polling;
+
+/// A group that has neither popped nor waited for this long counts as having no POP consumers.
+const MAX_POP_PAUSE: Duration = Duration::from_secs(10);
+/// How long clients take to find a new master.
+const ROUTE_REFRESH: Duration = Duration::from_secs(30);
 
 /// The broker's entry point to POP.
 #[derive(Default)]
@@ -140,6 +147,30 @@ impl Pop {
         let positions = self.positions(catalog, topic, group);
         !positions.is_empty()
             && catalog.offsets.of(group, topic).keys().all(|id| positions.contains_key(&(*id as u32)))
+    }
+
+    /// Returns whether consumers of a group are popping a topic: one is waiting, or has looked at its queues just now.
+    pub fn has_consumers(&self, topic: &str, group: &str) -> bool {
+        let subscription = self.loaded().and_then(|state| state.get(topic, group));
+        let visited_at = subscription.and_then(|subscription| subscription.lock().visited_at);
+        visited_at.is_some_and(|at| at.elapsed() < MAX_POP_PAUSE) || self.polling.has_waiting(topic, group)
+    }
+
+    /// Returns whether no consumer of a group has popped a topic for a while, and none holds a message of its retry
+    /// topics. A new master knows that only once consumers have had time to find it.
+    pub fn is_abandoned(&self, topic: &str, group: &str) -> bool {
+        let Some(state) = self.loaded() else { return false };
+        let was_visited = state.get(topic, group).is_some_and(|popped| popped.lock().visited_at.is_some());
+        let holds_retries = |source: &Source| {
+            let retries = state.get(&source.topic(topic, group), group);
+            retries.is_some_and(|retries| {
+                retries.lock().slots.values().any(|slot| slot.queue_state.invisible().next().is_some())
+            })
+        };
+
+        (was_visited || state.loaded_at.elapsed() >= ROUTE_REFRESH)
+            && !self.has_consumers(topic, group)
+            && !Source::RETRIES.iter().any(holds_retries)
     }
 
     /// Returns each group and topic that has POP state.

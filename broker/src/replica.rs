@@ -51,6 +51,9 @@ pub struct Replica {
     own_address: SocketAddr,
     /// Message and pull counters, and the rates derived from them.
     pub rates: Rates,
+    /// Whether the log may have lost messages that consumers have received. Set at startup, until this broker has become
+    /// the master or has caught up with one. Unlike [`Store::is_unclean`], it outlasts the election.
+    pub(crate) may_lack_tail: AtomicBool,
     stopping: AtomicBool,
 }
 
@@ -83,6 +86,7 @@ impl Replica {
             store,
             own_address: address,
             rates: Rates::default(),
+            may_lack_tail: AtomicBool::new(false),
             stopping: AtomicBool::new(false),
             config,
         })
@@ -180,8 +184,15 @@ impl Replica {
     /// Records the flush mode, which determines whether a power loss can drop data that this member has reported. May
     /// block on disk I/O.
     pub(crate) fn record_flush_mode(&self, mode: FlushMode) -> io::Result<()> {
-        let Some(confirmer) = self.role.master().confirmer() else { return Ok(()) };
-        confirmer.set_flushed_acks(mode == FlushMode::Sync);
-        self.store.record_run(&store::disk::real::boot_id()?, mode == FlushMode::Sync).map(drop)
+        let is_flushed = match self.role.master().confirmer() {
+            Some(confirmer) => {
+                confirmer.set_flushed_acks(mode == FlushMode::Sync);
+                mode == FlushMode::Sync
+            }
+            // A fixed master delivers messages before it has flushed them, in either mode.
+            None if self.role.is_master() => false,
+            None => return Ok(()),
+        };
+        self.store.record_run(&store::disk::real::boot_id()?, is_flushed).map(drop)
     }
 }

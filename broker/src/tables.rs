@@ -1,6 +1,7 @@
 //! The broker's state other than messages.
 //!
-//! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`users`]; [`limits`] bounds the first three
+//! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`users`]; [`limits`] bounds
+//!   the first four
 //! - In memory only: [`clients`], [`locks`], [`requesters`], and pending offset [`resets`]
 //!
 //! [`catalog`] changes them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
@@ -16,6 +17,7 @@ pub mod persist;
 pub mod requesters;
 pub mod resets;
 pub mod share;
+pub mod subscriptions;
 pub mod tenant;
 pub mod topics;
 pub mod usage;

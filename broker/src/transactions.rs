@@ -5,6 +5,7 @@
 //! - [`resolve`]: tails the half topic and applies each resolution once; [`checks`]: transaction checks sent to
 //!   producers
 //! - [`listing`]: admin listing of open transactions; [`resume`]: restarts checks, also for a discarded transaction
+//! - [`copies`]: half messages that a client's retry has stored again; `superseded`: ends them before a check
 //! - [`proxied`]: index of the open transactions of gRPC clients
 //! - `takeover`: import of a Java master's state
 //!
@@ -13,12 +14,14 @@
 //! to find the open transactions.
 
 pub mod checks;
+pub mod copies;
 pub mod half;
 pub mod listing;
 pub mod open;
 pub mod proxied;
 pub mod resolve;
 pub mod resume;
+mod superseded;
 pub(crate) mod takeover;
 
 use std::ops::Deref;

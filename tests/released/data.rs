@@ -20,7 +20,9 @@ pub fn of_masters(cluster: &Cluster) -> BTreeSet<String> {
         let mut master = Connection::connect(&cluster.broker(group)).unwrap();
         queues(&mut master, group, &mut lines).unwrap();
         offsets(&mut master, group, &mut lines).unwrap();
-        users(&mut master.signing(Some(cluster.inner_user())), group, &mut lines).unwrap();
+        let mut master = master.signing(Some(cluster.inner_user()));
+        subscriptions(&mut master, group, &mut lines).unwrap();
+        users(&mut master, group, &mut lines).unwrap();
     }
     lines
 }
@@ -89,6 +91,14 @@ fn users(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> R
         let all = json::parse(&master.call(code, &Fields(&[]), b"")?.body).unwrap_or_default();
         lines.extend(all.as_array().into_iter().flatten().map(|one| format!("{word} {group} {one}")));
     }
+    Ok(())
+}
+
+fn subscriptions(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
+    let response = master.call(RequestCode::GET_SUBSCRIPTIONS, &Fields(&[]), b"{}")?;
+    let page = json::parse(&response.body).map_err(Error::other)?;
+    let all = page["subscriptions"].as_object().unwrap().iter();
+    lines.extend(all.map(|(key, subscription)| format!("subscription {group} {key}: {subscription}")));
     Ok(())
 }
 

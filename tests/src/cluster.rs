@@ -124,6 +124,18 @@ impl Cluster {
         self.wait_all_ready();
     }
 
+    /// Replaces the manifest, which `gantry up` then applies. Does not wait for that.
+    pub fn edit(&mut self, text: &str) {
+        let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
+        self.members = planner::names::members(&effective);
+        self.replicas = effective.brokers.replicas_per_group;
+
+        let new = self.dir.path().join("cluster.new");
+        let written =
+            fs::write(&new, text).and_then(|()| fs::rename(&new, self.dir.path().join("cluster.yaml")));
+        written.expect("the test directory is writable");
+    }
+
     fn wait_all_ready(&self) {
         self.members.iter().for_each(|member| self.wait_ready(member));
     }

@@ -5,6 +5,7 @@ mod archive;
 mod cluster;
 mod consumer_lag;
 mod crash;
+mod delivery;
 mod failover;
 mod frontends;
 mod migrate;

@@ -14,7 +14,7 @@ pub fn retention(catalog: &Catalog) -> Retention {
     let topics = catalog.topics.snapshot().topics;
     let own = topics.iter().map(|topic| (&topic.topic_name, hours(catalog, topic)));
     let own = own.filter(|(_, hours)| *hours != default_hours).map(|(name, hours)| (name.clone(), hours));
-    Retention { default_hours, hours: own.collect() }
+    Retention { default_hours, hours: own.collect(), ..Retention::default() }
 }
 
 /// Returns for how many hours consumers can read a topic. That is at least `fileReservedTime`, because a new replica has

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use archive::entry::Snapshot;
-use archive::snapshot::Tables;
+use archive::snapshot::{Retention, Tables};
 use protocol::bodies::assignment::MessageRequestModes;
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC, SYSTEM_GROUPS};
 use protocol::signature::Secret;
@@ -44,7 +44,10 @@ pub(super) fn snapshot(broker: &Broker, is_encrypted: bool) -> (Snapshot, Tables
             sealing_secrets: sealing_secret(broker).filter(|_| is_encrypted).into_iter().collect(),
             dropped: store.dropped(),
             next_offsets: next_offsets.filter(|(_, _, next)| *next > 0).collect(),
-            retention: retention::retention(broker),
+            retention: Retention {
+                subscriptions: broker.offsets.subscriptions.all(),
+                ..retention::retention(broker)
+            },
         };
 
         // Read last, so that no consumer offset or queue offset refers to a later record.
@@ -89,6 +92,7 @@ pub(super) fn install(broker: &Broker, snapshot: &Snapshot, tables: &Tables) -> 
 
     broker.offsets.all().0.keys().for_each(|key| broker.offsets.remove_key(key));
     tables.offsets.iter().for_each(|(key, queues)| broker.offsets.put(key, queues.clone()));
+    broker.offsets.subscriptions.replace(tables.retention.subscriptions.clone());
     apply::replay_from(broker, link, snapshot.position)?;
     broker.persist_offsets()
 }

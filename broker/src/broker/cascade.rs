@@ -6,6 +6,7 @@ use std::io;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::error::ResponseError;
+use crate::consumption::scan;
 use crate::metadata::Change as MetadataChange;
 use crate::pop::revive;
 use crate::pop::state::Scope;
@@ -95,6 +96,9 @@ impl Broker {
     /// Resets a group's offsets in a topic, even while its consumers are running. Durable on return.
     pub fn reset_offsets(&self, group: &str, topic: &str, queues: &Queues) -> Result<(), ResponseError> {
         limits::check_offsets(self, group, topic, queues.keys().copied())?;
+
+        // The reset would hide what retention has deleted since the last scan.
+        blocking(|| scan::count(self, group, topic));
 
         let key = offsets::key(topic, group);
         let mutate = |changes: &mut Vec<MetadataChange>| {

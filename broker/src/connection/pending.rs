@@ -22,8 +22,9 @@ use tokio::sync::watch;
 use crate::broker::Broker;
 use crate::clock::sleep_until;
 use crate::connection::caller::{Caller, is_send};
+use crate::connection::consumer_acks::{ConsumerAcks, SavedBatch};
 use crate::connection::error::ResponseError;
-use crate::connection::response::{HandlerResult, SuspendedRequest, apply_ack_outcome};
+use crate::connection::response::{HandlerResult, Replicas, SuspendedRequest, apply_ack_outcome};
 use crate::connection::revocation::RECHECK_TOKEN;
 use crate::connection::throttle;
 use crate::connection::wake::WakeHandle;
@@ -54,6 +55,7 @@ pub struct PendingResponses {
     broker: Arc<Broker>,
     peer: Peer,
     deferred: PendingAcks<DeferredResponse>,
+    consumer_acks: ConsumerAcks,
     /// Number of responses in the deferred queue.
     deferred_count: usize,
     /// Number of deferred sends that await replication.
@@ -176,6 +178,7 @@ impl PendingResponses {
             broker,
             peer,
             deferred: PendingAcks::default(),
+            consumer_acks: ConsumerAcks::default(),
             deferred_count: 0,
             waiting_for_slaves: 0,
             suspended: HashMap::new(),
@@ -229,6 +232,9 @@ impl PendingResponses {
                         needs_replication,
                     },
                 );
+            }
+            Ok(HandlerResult::Saved(progress, reply)) => {
+                self.consumer_acks.push(progress, caller, received_at, reply)
             }
             Ok(HandlerResult::Suspended(mut inner)) => {
                 if let SuspendedRequest::Pull(pull) = &mut inner {
@@ -306,6 +312,31 @@ impl PendingResponses {
         std::mem::take(&mut self.spare)
     }
 
+    /// Writes the acknowledgements of consumers to the log, and defers their responses. Call it after each socket read.
+    #[inline]
+    pub fn save_consumer_acks(&mut self, out: &mut Vec<u8>) {
+        if !self.consumer_acks.is_empty() {
+            self.save_ack_batches(out);
+        }
+    }
+
+    #[inline(never)]
+    fn save_ack_batches(&mut self, out: &mut Vec<u8>) {
+        while let Some(SavedBatch { condition, replies }) = self.consumer_acks.save_next(&self.broker) {
+            for (caller, received_at, mut reply) in replies {
+                // A fixed master has no successor that could lack the change.
+                if let Err(e) = &condition
+                    && self.broker.failover.is_some()
+                {
+                    let remark = format!("done, but a failover would undo it: {e}; repeat the request");
+                    reply.set_error(ResponseCode::SERVICE_NOT_AVAILABLE, remark);
+                }
+                let result = HandlerResult::Ready(reply).defer_until(*condition.as_ref().unwrap_or(&None));
+                self.respond(caller, received_at, Ok(result), out);
+            }
+        }
+    }
+
     fn defer(&mut self, condition: AckCondition, inner: DeferredResponse) {
         if let Some(flush) = condition.flush {
             self.broker.store.request_flush(flush.offset);
@@ -340,8 +371,11 @@ impl PendingResponses {
             match inner {
                 DeferredResponse::Sends(batch) => self.respond_to_sends(batch, code, out),
                 DeferredResponse::Reply { caller, received_at, mut reply, .. } => {
-                    let slaves_are_missing = self.broker.role.master().missing_since().is_some();
-                    apply_ack_outcome(caller.code, &mut reply, code, slaves_are_missing);
+                    let replicas = Replicas {
+                        are_missing: self.broker.role.master().missing_since().is_some(),
+                        can_fail_over: self.broker.failover.is_some(),
+                    };
+                    apply_ack_outcome(caller.code, &mut reply, code, replicas);
                     self.reply(&caller, received_at, &reply, out);
                 }
             }

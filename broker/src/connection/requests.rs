@@ -124,9 +124,11 @@ requests! {
     END_TRANSACTION                          Broker     NoCommit  Required     Essential General;
     RESUME_CHECK_HALF_MESSAGE                Broker     NoHalves  Required     Copy      General;
     GET_OPEN_TRANSACTIONS                    Broker     NoHalves  Required     Other     General;
+    GET_RESOLVED_TRANSACTIONS                Broker     NoHalves  Required     Other     General;
     RECALL_MESSAGE                           Broker     NoRecall  Required     Other     General;
     CONSUMER_SEND_MSG_BACK                   Broker     NoWrites  Required     Essential General;
     RESEND_DEAD_LETTER                       Broker     NoWrites  Required     Copy      General;
+    STORE_DEAD_LETTERS                       Broker     NoWrites  Required     Other     Provisioning;
 
     // Lite topics.
     LITE_SUBSCRIPTION_CTL                    Broker     NoLite    Required     Other     General;
@@ -245,6 +247,7 @@ requests! {
     RESET_MASTER_FLUSH_OFFSET                Broker     Serve     Never        Other     General;
     GET_ALL_DELAY_OFFSET                     Broker     Serve     Never        Other     General;
     GET_ALL_MESSAGE_REQUEST_MODE             Broker     Serve     Never        Other     General;
+    GET_SUBSCRIPTIONS                        Broker     Serve     Never        Other     General;
     GET_TIMER_CHECK_POINT                    Broker     Serve     Never        Other     General;
     GET_TIMER_METRICS                        Broker     Serve     Never        Other     General;
 

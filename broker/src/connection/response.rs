@@ -11,6 +11,7 @@ use remoting::Reply;
 use crate::broker::Broker;
 use crate::connection::caller::{is_reply, is_send};
 use crate::connection::client_calls::{self, RelayedRequest};
+use crate::connection::consumer_acks::Progress;
 use crate::connection::error::ResponseError;
 use crate::connection::wake::WakeHandle;
 use crate::handlers::pull_message::Pull;
@@ -22,6 +23,8 @@ pub enum HandlerResult {
     Ready(Reply),
     /// Sent when the condition is met, or with a timeout code if that takes too long.
     Deferred(AckCondition, Reply),
+    /// Sent when a consumer's progress is in the log and replicated; see [`crate::connection::consumer_acks`].
+    Saved(Progress, Reply),
     /// Produced later, when data arrives or the request times out.
     Suspended(SuspendedRequest),
 }
@@ -131,6 +134,25 @@ impl HandlerResult {
             (response, _) => response,
         }
     }
+
+    /// Defers a ready response until a consumer's progress is replicated, if sends wait for slaves too.
+    pub fn once_saved(self, broker: &Broker, progress: Progress) -> HandlerResult {
+        match self {
+            HandlerResult::Ready(reply) if broker.live.load().required_acks() > 1 => {
+                HandlerResult::Saved(progress, reply)
+            }
+            response => response,
+        }
+    }
+}
+
+/// The state of the broker group when a deferred response is due.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replicas {
+    /// Whether fewer slaves are connected than acknowledgements require.
+    pub are_missing: bool,
+    /// Whether one of the slaves can become the master.
+    pub can_fail_over: bool,
 }
 
 /// Updates a deferred response with the outcome of its acknowledgement condition, given as `code`.
@@ -141,7 +163,7 @@ pub(crate) fn apply_ack_outcome(
     request: RequestCode,
     reply: &mut Reply,
     code: ResponseCode,
-    slaves_are_missing: bool,
+    replicas: Replicas,
 ) {
     if matches!(request, RequestCode::HEART_BEAT | RequestCode::LOCK_BATCH_MQ) {
         // Clients treat any other code as a failed registration or lock. If the write is lost, their next heartbeat or
@@ -175,11 +197,13 @@ pub(crate) fn apply_ack_outcome(
     if reply.code == ResponseCode::SUCCESS {
         let remark = format!("done, but {warning}; repeat the request to be sure");
         match code {
-            // A successful recall must guarantee that no later master delivers the message. What MQTT clients are
-            // told must be as safe as a message. Only tools and the operator send the two exceptions.
+            // A successful recall must guarantee that no later master delivers the message, and moved dead letters
+            // lose their source. What MQTT clients are told must be as safe as a message. Only tools and the operator
+            // send the two exceptions.
             ResponseCode::FLUSH_SLAVE_TIMEOUT
-                if slaves_are_missing
-                    && request != RequestCode::RECALL_MESSAGE
+                if replicas.are_missing
+                    && !(replicas.can_fail_over && is_final(request))
+                    && !matches!(request, RequestCode::RECALL_MESSAGE | RequestCode::STORE_DEAD_LETTERS)
                     && (!request.is_mqtt_request()
                         || matches!(request, RequestCode::MQTT_DELETE | RequestCode::MQTT_BACKLOG)) =>
             {
@@ -190,6 +214,14 @@ pub(crate) fn apply_ack_outcome(
     }
 }
 
+/// Returns whether the caller relies on a successful response, so that no failover may undo the request.
+fn is_final(request: RequestCode) -> bool {
+    matches!(
+        request,
+        RequestCode::ACK_MESSAGE | RequestCode::BATCH_ACK_MESSAGE | RequestCode::END_TRANSACTION | RequestCode::GET_RESOLVED_TRANSACTIONS
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -198,10 +230,34 @@ mod tests {
     fn missing_slaves_fail_the_mqtt_requests_of_gateways_but_not_those_of_tools_and_drains() {
         let succeeds = |request| {
             let mut reply = Reply::with_body(Vec::new());
-            apply_ack_outcome(request, &mut reply, ResponseCode::FLUSH_SLAVE_TIMEOUT, true);
+            apply_ack_outcome(
+                request,
+                &mut reply,
+                ResponseCode::FLUSH_SLAVE_TIMEOUT,
+                Replicas { are_missing: true, can_fail_over: false },
+            );
             reply.code == ResponseCode::SUCCESS
         };
         assert_eq!([RequestCode::MQTT_WRITE, RequestCode::MQTT_GET_SESSION].map(succeeds), [false; 2]);
         assert_eq!([RequestCode::MQTT_DELETE, RequestCode::MQTT_BACKLOG].map(succeeds), [true; 2]);
+    }
+
+    #[test]
+    fn a_final_response_fails_without_slaves_only_where_a_slave_can_become_the_master() {
+        for request in
+            [RequestCode::ACK_MESSAGE, RequestCode::BATCH_ACK_MESSAGE, RequestCode::END_TRANSACTION]
+        {
+            let code = |can_fail_over| {
+                let mut reply = Reply::default();
+                let replicas = Replicas { are_missing: true, can_fail_over };
+                apply_ack_outcome(request, &mut reply, ResponseCode::FLUSH_SLAVE_TIMEOUT, replicas);
+                reply.code
+            };
+            assert_eq!(
+                [false, true].map(code),
+                [ResponseCode::SUCCESS, ResponseCode::FLUSH_SLAVE_TIMEOUT],
+                "{request}"
+            );
+        }
     }
 }

@@ -4,13 +4,16 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
-use protocol::requests::{DecodeExt, ResetMasterFlushOffset, RestoreTopic, UnregisterClient};
+use protocol::requests::{
+    ChangeInvisibleTime, DecodeExt, ResetMasterFlushOffset, RestoreTopic, UnregisterClient,
+};
 use remoting::Peer;
 
 use crate::archive;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
+use crate::connection::consumer_acks::Progress;
 use crate::connection::error::ResponseError;
 use crate::connection::ownership::Request;
 use crate::connection::requests::{self, OnSlave, Server};
@@ -21,7 +24,7 @@ use crate::handlers::admin::{
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, resend_dead_letter,
-    send_back,
+    resolved_transactions, send_back, store_dead_letters,
 };
 use crate::lite;
 use crate::name_servers::after_registration;
@@ -54,7 +57,8 @@ pub fn dispatch(
     if !matches!(
         caller.code,
         RequestCode::UPDATE_AND_CREATE_TOPIC_LIST | RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
-    ) {
+    ) && caller.code != RequestCode::STORE_DEAD_LETTERS
+    {
         protocol::json::check_request(raw_body)?;
     }
 
@@ -77,6 +81,8 @@ pub fn dispatch(
         RequestCode::GET_OPEN_TRANSACTIONS => {
             HandlerResult::body(&blocking(|| listing::list(&broker.transaction_context(), &decode(frame)?))?)
         }
+        RequestCode::GET_RESOLVED_TRANSACTIONS => resolved_transactions::query(broker, &decode_body(raw_body)?)?,
+        RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, raw_body)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,
         RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?)?,
@@ -91,7 +97,8 @@ pub fn dispatch(
             lite::pop::notification(&decode(frame)?, &frame.header.ext.get("clientId").unwrap_or_default())?
         }
         RequestCode::ACK_MESSAGE if names_lite_topic(frame) => {
-            lite::ack::ack(&broker.lite_context(), &decode(frame)?)?
+            let progress = Progress::Offsets(broker.store.role_generation());
+            lite::ack::ack(&broker.lite_context(), &decode(frame)?)?.once_saved(broker, progress)
         }
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME if names_lite_topic(frame) => {
             ack::change_response(lite::ack::change(&broker.lite_context(), &decode(frame)?, &decode(frame)?))
@@ -120,12 +127,12 @@ pub fn dispatch(
 
         RequestCode::POP_MESSAGE => polling::pop(&broker.pop_context(), &decode(frame)?)?,
         RequestCode::ACK_MESSAGE => {
-            ack::ack(&broker.pop_context(), &decode(frame)?, now_ms())?;
-            HandlerResult::success()
+            let unsaved = ack::ack(&broker.pop_context(), &decode(frame)?, now_ms())?;
+            HandlerResult::success().once_saved(broker, Progress::Pop(unsaved))
         }
         RequestCode::BATCH_ACK_MESSAGE => {
-            ack::ack_batch(&broker.pop_context(), &decode_body(raw_body)?)?;
-            HandlerResult::success()
+            let unsaved = ack::ack_batch(&broker.pop_context(), &decode_body(raw_body)?)?;
+            HandlerResult::success().once_saved(broker, Progress::Pop(unsaved))
         }
         RequestCode::CHANGE_MESSAGE_INVISIBLETIME => {
             let context = broker.pop_context();
@@ -134,7 +141,15 @@ pub fn dispatch(
                 failures: frame.header.ext.get("failures").and_then(|count| count.parse().ok()),
                 holder: frame.header.ext.get("holder").and_then(|name| name.parse().ok()),
             };
-            ack::change_response(ack::change(&context, &message, &decode(frame)?, extensions, now_ms()))
+            let to: ChangeInvisibleTime = decode(frame)?;
+            match ack::change(&context, &message, &to, extensions, now_ms()) {
+                // A renewal keeps the receipt handle, and is repeated long before it would be missed.
+                Ok((reply, _)) if to.renew => ack::change_response(Ok(reply)),
+                Ok((reply, unsaved)) => {
+                    ack::change_response(Ok(reply)).once_saved(broker, Progress::Pop(unsaved))
+                }
+                Err(error) => ack::change_response(Err(error)),
+            }
         }
         RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,
         RequestCode::NOTIFICATION => polling::notification(&broker.pop_context(), &decode(frame)?)?,
@@ -188,7 +203,13 @@ pub fn dispatch(
             HandlerResult::fields(consumer_offset::query(broker, &decode(frame)?)?)
         }
         RequestCode::UPDATE_CONSUMER_OFFSET => {
-            HandlerResult::success().defer_until(consumer_offset::update(broker, caller, &decode(frame)?)?)
+            let start_age_ms = frame.header.ext.get("startAge").and_then(|age| age.parse().ok());
+            HandlerResult::success().defer_until(consumer_offset::update(
+                broker,
+                caller,
+                &decode(frame)?,
+                start_age_ms,
+            )?)
         }
         RequestCode::GET_MAX_OFFSET => HandlerResult::fields(queue_offset::max(broker, &decode(frame)?)),
         RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)?),
@@ -353,6 +374,10 @@ pub fn dispatch(
         RequestCode::GET_LOG_RANGE => HandlerResult::bytes(replication::log_range(broker, frame.body)?),
         RequestCode::GET_ALL_DELAY_OFFSET => HandlerResult::body(&replication::delay_offsets(broker)?),
         RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => HandlerResult::body(&broker.request_modes.all()),
+        RequestCode::GET_SUBSCRIPTIONS => {
+            let cursor = decode_body(raw_body)?;
+            blocking(|| HandlerResult::body(&broker.offsets.subscriptions.page(cursor, now_ms())))
+        }
         RequestCode::GET_TIMER_CHECK_POINT => {
             HandlerResult::bytes(replication::timer_checkpoint(broker)?.encode())
         }

@@ -336,6 +336,7 @@ impl Session for BrokerSession {
     fn on_read_end(&mut self, out: &mut Vec<u8>) {
         self.throttle.read_at = None;
         self.commit(out);
+        self.pending.save_consumer_acks(out);
         if let Some(forwarder) = &mut self.forwarder {
             forwarder.on_committed();
         }

@@ -17,6 +17,7 @@ use crate::broker::Broker;
 use crate::connection::auth;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
+use crate::consumption::start_time;
 use crate::reads::selector;
 use crate::tables::clients::check_id;
 use crate::tables::groups;
@@ -45,8 +46,8 @@ pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, ResponseError> {
     Ok(data)
 }
 
-/// Registers a client's groups. Creates missing consumer groups and retry topics, and then returns a condition for
-/// their replication.
+/// Registers a client's groups. Creates missing consumer groups, retry topics and start times, and then returns a
+/// condition for their replication.
 pub fn heartbeat(
     broker: &Broker,
     peer: &Peer,
@@ -54,8 +55,15 @@ pub fn heartbeat(
     data: &HeartbeatData,
 ) -> Result<(HeartbeatReply, Option<AckCondition>), ResponseError> {
     let mut is_new = false;
+    let mut has_started = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
         is_new |= create_group(broker, consumer)?;
+        has_started |=
+            broker.groups.get(&consumer.group_name).is_some() && start_time::on_heartbeat(broker, consumer);
+    }
+    if has_started {
+        start_time::save(broker);
+        is_new = true;
     }
 
     broker.requesters.record(peer, &data.client_id, Proof::Heartbeat, auth::user(broker, peer, frame));
@@ -103,7 +111,7 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Respon
     let Some(group) = broker.group_or_create(name)? else { return Ok(is_new) };
 
     let topic_sys_flag = if consumer.unit_mode { topic_sys_flag::UNIT_SUB } else { 0 };
-    let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums) };
+    let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums.max(1)) };
     if broker.topics.get(&retry.topic_name).is_none() {
         is_new = true;
         // The heartbeat succeeds anyway, for example on a full disk. The next one retries.

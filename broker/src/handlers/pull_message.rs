@@ -24,6 +24,7 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
+use crate::consumption::deleted_unread;
 use crate::pop::retry_owner;
 use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue, unknown_topic};
 use crate::reads::cursor::count_fitting;
@@ -291,7 +292,19 @@ impl Attempt<'_> {
             _ if allowed.redirect => self.send_to_master(out),
             Position::End if allowed.wait => Outcome::NoMessages,
             Position::End => self.resume_at(pull.offset as u64, ResponseCode::PULL_NOT_FOUND, out),
-            Position::Moved(next) => self.resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out),
+            Position::Moved(next) => {
+                self.count_skipped(next);
+                self.resume_at(next, ResponseCode::PULL_OFFSET_MOVED, out)
+            }
+        }
+    }
+
+    /// Counts the deleted messages that the consumer skips if it continues at `next`.
+    #[cold]
+    fn count_skipped(&self, next: u64) {
+        let Attempt { broker, pull, .. } = *self;
+        if let Some(from) = u64::try_from(pull.offset).ok().filter(|from| *from < next) {
+            blocking(|| deleted_unread::on_skipped(broker, &pull.group.group_name, &pull.queue, from..next));
         }
     }
 
@@ -320,8 +333,9 @@ impl Attempt<'_> {
             Ok(selected) => selected,
             Err(e) => return fail(caller, pull, &ResponseError::failed(e), out),
         };
-        if pull.queue.bounds().0 > pull.offset as u64 && self.may_be_elsewhere() {
-            // Retention ran during the selection, which may have skipped messages that the master or the archive has.
+        if pull.queue.bounds().0 > pull.offset as u64 {
+            // Retention ran during the selection, which may have skipped messages. The next pull finds them at the
+            // master or in the archive, or counts them as deleted.
             return self.resume_at(pull.offset as u64, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
         }
 
@@ -384,6 +398,7 @@ impl Attempt<'_> {
                 // Retention deleted the messages in the meantime. Only a master without an archive lets the client skip them.
                 let start = if self.may_be_elsewhere() { 0 } else { pull.queue.bounds().0 };
                 let next = start.max(pull.offset as u64);
+                self.count_skipped(next);
                 return self.resume_at(next, ResponseCode::PULL_RETRY_IMMEDIATELY, out);
             }
             Err(e) => {

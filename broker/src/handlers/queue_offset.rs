@@ -34,9 +34,13 @@ pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Resp
     let upper = r.boundary_type.as_deref().is_some_and(|b| b.eq_ignore_ascii_case("UPPER"));
     let offset = match find(broker, &r.topic, r.queue_id) {
         None => 0,
-        Some(queue) => blocking(|| {
+        Some(queue) => blocking(|| -> Result<u64, ResponseError> {
             if !upper {
-                return cold::offset_at_or_after(broker, &queue, r.timestamp);
+                let offset = cold::offset_at_or_after(broker, &queue, r.timestamp)?;
+                // The master may have earlier messages, and moves a consumer forward if it does not.
+                let may_be_earlier =
+                    !broker.role.is_master() && offset == queue.bounds().0 && broker.lacks_segments();
+                return Ok(if may_be_earlier { 0 } else { offset });
             }
             let later = cold::offset_at_or_after(broker, &queue, r.timestamp.saturating_add(1))?;
             // As in Java, a time before the first message yields the minimum offset.

@@ -162,33 +162,29 @@ struct History {
     /// Whether any POP state remains.
     has_popped: bool,
     has_pulled_retries: bool,
-    /// Whether the broker assigns POP mode to remoting push consumers.
-    is_pop_assigned: bool,
 }
 
 impl History {
     fn of(broker: &Broker, group: &str, topic: &str) -> History {
         let has_state =
             |source: Source| !broker.pop.positions(broker, &source.topic(topic, group), group).is_empty();
-        let assigned = broker.request_modes.get(topic, group).map(|set| set.mode);
         History {
             is_popping: broker.pop.is_popping(broker, topic, group),
             has_popped: has_state(Source::Topic) || Source::RETRIES.into_iter().any(has_state),
             has_pulled_retries: !broker.offsets.of(group, &retry_topic(group)).is_empty(),
-            is_pop_assigned: assigned == Some(Pop),
         }
     }
 }
 
-/// Decides for a group without connected consumers. One that has changed its kind of client has state of both modes.
+/// Decides for a group without connected consumers. If its next consumers are of the other kind, the copy moves to their
+/// retry topic; see [`crate::consumption::retries`].
 fn decide_offline(history: History) -> Result<MessageRequestMode, &'static str> {
     match history {
-        History { is_popping: true, has_pulled_retries: false, .. }
-        | History { is_popping: true, is_pop_assigned: true, .. } => Ok(Pop),
-        History { has_popped: false, has_pulled_retries: true, .. } => Ok(Pull),
-        _ => Err(
-            "it is offline, and its offsets do not show which retry topic it reads; start a consumer first",
-        ),
+        History { is_popping: true, .. } | History { has_popped: true, has_pulled_retries: false, .. } => {
+            Ok(Pop)
+        }
+        History { has_pulled_retries: true, .. } => Ok(Pull),
+        _ => Err("it is offline, and its offsets do not show that it reads retries; start a consumer first"),
     }
 }
 
@@ -234,17 +230,16 @@ mod tests {
     }
 
     #[test]
-    fn offline_group_is_rejected_unless_its_mode_is_known() {
-        for (is_popping, has_popped, has_pulled_retries, is_pop_assigned, expected) in [
-            (true, true, false, false, Some(Pop)),
-            (true, true, true, true, Some(Pop)),
-            (false, false, true, true, Some(Pull)),
-            (true, true, true, false, None),
-            (false, true, false, false, None),
-            (false, true, true, false, None),
-            (false, false, false, true, None),
+    fn offline_group_is_rejected_unless_it_has_read_retries_of_either_kind() {
+        for (is_popping, has_popped, has_pulled_retries, expected) in [
+            (true, true, false, Some(Pop)),
+            (true, true, true, Some(Pop)),
+            (false, true, false, Some(Pop)),
+            (false, false, true, Some(Pull)),
+            (false, true, true, Some(Pull)),
+            (false, false, false, None),
         ] {
-            let history = History { is_popping, has_popped, has_pulled_retries, is_pop_assigned };
+            let history = History { is_popping, has_popped, has_pulled_retries };
             assert_eq!(decide_offline(history).ok(), expected, "{history:?}");
         }
     }

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{self, SCHEDULE_TOPIC};
 use protocol::properties;
@@ -34,13 +35,13 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
 
-    check_limits(broker)?;
+    // A read-only broker still takes dead letters. An orderly consumer could otherwise never pass a message that fails,
+    // and a drain would not end.
+    let writable = match check_limits(broker) {
+        Err(error) if error.code == ResponseCode::NO_PERMISSION => Err(error),
+        limits => Ok(limits?),
+    };
     let group = find_group(broker, &r.group)?;
-    if group.retry_queue_nums <= 0 {
-        // As in Java, a group without retry queues gets no retries.
-        return Ok(HandlerResult::success());
-    }
-
     let missing = || ResponseError::failed(format!("look message by offset failed, {}", r.offset));
     let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
@@ -56,8 +57,15 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     let max_retries = r.max_reconsume_times.unwrap_or(group.retry_max_times);
     let failure = Failure { reconsumed: record.reconsume_times, max_retries, requested_level: r.delay_level };
     match retry::decide(failure) {
-        RetryDecision::Retry(level) => push_retry(broker, &group, &record, level, &mut batch)?,
-        RetryDecision::DeadLetter => push_dead_letter(broker, &r.group, &record, &mut batch)?,
+        RetryDecision::Retry(level) if group.retry_queue_nums > 0 => {
+            // The client then sends the retry to another broker group.
+            writable?;
+            push_retry(broker, &group, &record, level, &mut batch)?
+        }
+        // A group without retry queues gets no retries. Java drops the message then.
+        RetryDecision::Retry(_) | RetryDecision::DeadLetter => {
+            push_dead_letter(broker, &r.group, &record, &mut batch)?
+        }
     }
 
     let Appended { ack_condition, failure, stored } = append::append(broker, &mut batch, received_at);

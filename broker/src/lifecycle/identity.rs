@@ -5,9 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use settings::features::{self, Feature};
 use store::disk::real::RealDisk;
 use store::disk::{Disk, mirror};
-use store::format::{self, FORMAT, UnsupportedFormat};
+use store::format::{self, FIRST_FORMAT, FORMAT, UnsupportedFormat};
 
 use crate::clock::now_ms;
 use crate::settings::config::Config;
@@ -33,6 +34,8 @@ pub struct Identity {
 #[derive(Serialize)]
 struct IdentityFile<'i> {
     format: u32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    features: Vec<&'static str>,
     #[serde(flatten)]
     identity: &'i Identity,
 }
@@ -74,7 +77,7 @@ pub enum IdentityError {
         /// The expected store id.
         expected: String,
     },
-    /// The store was written in a newer format.
+    /// The store has a newer format, or uses a feature that this release lacks.
     #[error("{path}: {later}")]
     NewerFormat {
         /// Path of the identity file.
@@ -125,18 +128,23 @@ impl Identity {
             None => Identity::new(config),
         };
 
+        let features = stored_features(config);
         RealDisk
             .create_dir_all(&config.store_dir)
-            .and_then(|()| {
-                mirror::write(
-                    &RealDisk,
-                    &path,
-                    &serde_json::to_vec(&IdentityFile { format: FORMAT, identity: &identity })?,
-                )
-            })
-            .and_then(|()| RealDisk.sync_dir(&config.store_dir))
+            .and_then(|()| identity.write(config, &features))
             .map_err(|source| IdentityError::Io { path, source })?;
         Ok(identity)
+    }
+
+    /// Replaces `store.json` with this identity and these features. Durable on return.
+    pub(crate) fn write(&self, config: &Config, features: &[Feature]) -> io::Result<()> {
+        let file = IdentityFile {
+            format: if features.iter().all(Feature::predates_feature_list) { FIRST_FORMAT } else { FORMAT },
+            features: features.iter().map(|feature| feature.name).collect(),
+            identity: self,
+        };
+        mirror::write(&RealDisk, &path(config), &serde_json::to_vec(&file)?)?;
+        RealDisk.sync_dir(&config.store_dir)
     }
 
     /// Reads the identity of the store directory, if it has one. Writes nothing.
@@ -154,7 +162,8 @@ impl Identity {
         let is_expected = |found: &Identity| Some(&found.store_id) == config.live.expected_store_id.as_ref();
         // A newer version may keep no mirror copy, or a different one, so check the file itself too.
         let own = std::fs::read(&path).unwrap_or_default();
-        match (format::check(&own).and(format::check(&text)), serde_json::from_slice::<Identity>(&text)) {
+        let check = |text: &[u8]| format::check(text, |name| features::find(name).is_some());
+        match (check(&own).and(check(&text)), serde_json::from_slice::<Identity>(&text)) {
             // Administrators remove the file to give a directory a new identity. Treat it as lost by accident only if
             // the mirror has the expected store id.
             (_, found) if !path.exists() && !found.as_ref().is_ok_and(is_expected) => Ok(None),
@@ -185,6 +194,12 @@ impl Identity {
     fn member(&self) -> String {
         member(&self.cluster, &self.broker_name, self.broker_id)
     }
+}
+
+/// Returns the features that `store.json` lists.
+pub(crate) fn stored_features(config: &Config) -> Vec<Feature> {
+    let text = std::fs::read(path(config)).unwrap_or_default();
+    format::features(&text).iter().filter_map(|name| features::find(name)).collect()
 }
 
 fn path(config: &Config) -> PathBuf {
@@ -265,12 +280,12 @@ mod tests {
         Identity::open(&config).unwrap();
         let file = dir.path().join("store.json");
         let written = fs::read_to_string(&file).unwrap();
-        let later = written.replace("\"format\":1", "\"format\":2");
+        let later = written.replace("\"format\":1", "\"format\":3");
         assert_ne!(later, written);
         fs::write(&file, &later).unwrap();
         let error = Identity::open(&config).unwrap_err().to_string();
         assert!(
-            error.contains("store.json: this store has format 2, this version knows up to 1;"),
+            error.contains("store.json: this store has format 3, this version knows up to 2;"),
             "{error}"
         );
         assert_eq!(fs::read_to_string(&file).unwrap(), later);

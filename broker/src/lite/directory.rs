@@ -38,7 +38,7 @@ pub(super) struct LiteTopic {
     /// Store time of the last message, in ms since the Unix epoch.
     pub last_ms: i64,
     /// Physical offset of the last message.
-    last_physical: u64,
+    pub last_physical: u64,
     holder: Holder,
 }
 

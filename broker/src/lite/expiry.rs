@@ -1,14 +1,16 @@
 //! Periodic sweep that ends idle or deleted lite topics, drops subscriptions that were not renewed, and measures lag.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tracing::warn;
 
 use super::directory::LiteTopic;
-use super::{LiteContext, Name, State, lag, with_state};
+use super::{LiteContext, Name, State, lag, offsets, with_state};
 use crate::clock::{blocking, now_ms};
 use crate::connection::error::ResponseError;
+use crate::consumption::deleted_unread;
+use crate::tables::subscriptions::Loss;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 /// Lower bound for `lite.topic.expiration`, as in RocketMQ.
@@ -70,7 +72,45 @@ fn expire_topics(
         .filter(|(_, topic)| is_expired(topic))
         .map(|(name, _)| name.clone())
         .collect();
+
+    count_deleted_unread(context, state, parent, &expired);
     state.end(context, parent, &expired)
+}
+
+/// Counts, for each group that reads them, the unread messages of the lite topics that are about to end or that
+/// retention has shortened.
+fn count_deleted_unread(context: &LiteContext<'_>, state: &mut State, parent: &str, expired: &[Name]) {
+    let State { directory, groups } = state;
+    let expired = BTreeSet::from_iter(expired);
+    let shortened = directory.of(parent).filter_map(|(name, topic)| {
+        let deleted_to = if expired.contains(name) { topic.slot.next() } else { topic.first() };
+        // The deletion of the parent is an administrator's command.
+        let is_lost = deleted_to > topic.base && !context.store.is_dropped(parent, topic.last_physical);
+        is_lost.then_some((name, topic, deleted_to))
+    });
+    let shortened = Vec::from_iter(shortened);
+    if shortened.is_empty() {
+        return;
+    }
+
+    for config in context.groups.snapshot().0.iter().filter(|config| config.lite_parent() == Some(parent)) {
+        let group = groups.get(config);
+        for (name, topic, deleted_to) in &shortened {
+            let committed = offsets::committed(context, &config.group_name, topic);
+            let is_subscribed = group.binding.wildcard || !group.subscriptions.subscribers(name).is_empty();
+            let offsets = committed.unwrap_or(topic.base)..*deleted_to;
+            if (committed.is_some() || is_subscribed) && !offsets.is_empty() {
+                let loss = Loss {
+                    group: &config.group_name,
+                    topic: parent,
+                    queue: topic.slot.id,
+                    offsets,
+                    in_flight: 0,
+                };
+                deleted_unread::count(context, &loss);
+            }
+        }
+    }
 }
 
 /// Updates the lag that the metrics report. Blocks on disk I/O.

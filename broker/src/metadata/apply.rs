@@ -55,7 +55,10 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
             (entry.physical >= epoch.begin).then(|| read(broker, entry).unwrap_or_default().changes);
         for change in changes.into_iter().flatten() {
             match change {
-                Change::Offsets { .. } | Change::Lock(_) | Change::Unlock(_) => apply(broker, change)?,
+                Change::Offsets { .. }
+                | Change::Subscription { .. }
+                | Change::Lock(_)
+                | Change::Unlock(_) => apply(broker, change)?,
                 Change::ResetOffsets { key, queues } => put_offsets(broker, &key, &queues),
                 Change::DeleteTopic { topic, .. } => broker.offsets.remove_topic(&topic),
                 Change::DeleteGroup { group, clean_offset: true } => broker.offsets.remove_group(&group),
@@ -232,6 +235,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
             broker.offsets.reset(&key, &queues);
             broker.wake_pulls(&key, &queues);
         }
+        Change::Subscription { key, value } => broker.offsets.subscriptions.put(&key, value),
         Change::PutRequestMode(mode) => broker.request_modes.put(mode)?,
         Change::PutUser(user) => _ = broker.users.set(&user.name.clone(), Some(user))?,
         Change::DeleteUser { name } => _ = broker.users.set(&name, None)?,

@@ -132,11 +132,39 @@ impl MetadataLog {
         }
 
         self.append_unlogged(catalog, &mut unlogged)?;
+        self.log_subscriptions(catalog)?;
+        self.log_changed_offsets(catalog, Batch::default())
+    }
+
+    /// Logs the offsets that changed, for a response that waits for them. Unlike [`MetadataLog::log_offsets`], it works
+    /// while the disk is too full for sends, and fails if this broker is no longer the master.
+    pub fn log_acknowledged(&self, catalog: &Catalog) -> io::Result<()> {
+        let unlogged = self.unlogged.lock();
+        if self.ended.load(Ordering::SeqCst) {
+            return Err(io::Error::other("this broker is no longer the master"));
+        }
+        if !unlogged.is_empty() {
+            return Err(io::Error::other("an earlier change of the tables is not replicated yet"));
+        }
+        if self.is_enabled() { self.log_changed_offsets(catalog, Batch::for_freeing_space()) } else { Ok(()) }
+    }
+
+    fn log_changed_offsets(&self, catalog: &Catalog, batch: Batch) -> io::Result<()> {
         let changed = catalog.offsets.take_changed();
         let changes =
             changed.iter().map(|(key, queues)| Change::Offsets { key: key.clone(), queues: queues.clone() });
-        self.append(catalog, changes.collect())
+        self.append(catalog, batch, changes.collect())
             .inspect_err(|_| catalog.offsets.restore_changed(changed.into_iter().map(|(key, _)| key)))
+    }
+
+    fn log_subscriptions(&self, catalog: &Catalog) -> io::Result<()> {
+        let subscriptions = &catalog.offsets.subscriptions;
+        let changed = subscriptions.take_changed();
+        let changes = changed
+            .iter()
+            .map(|(key, value)| Change::Subscription { key: key.clone(), value: value.clone() });
+        self.append(catalog, Batch::default(), changes.collect())
+            .inspect_err(|_| subscriptions.restore_changed(changed.into_iter().map(|(key, _)| key)))
     }
 
     /// Appends the changes that are not logged yet. Fails on a full disk even if there are none.
@@ -151,13 +179,12 @@ impl MetadataLog {
             return Ok(());
         }
 
-        self.append(catalog, unlogged.clone())?;
+        self.append(catalog, Batch::default(), unlogged.clone())?;
         unlogged.clear();
         Ok(())
     }
 
-    fn append(&self, catalog: &Catalog, changes: Vec<Change>) -> io::Result<()> {
-        let mut batch = Batch::default();
+    fn append(&self, catalog: &Catalog, mut batch: Batch, changes: Vec<Change>) -> io::Result<()> {
         // The role generation cannot end while the lock is held.
         batch.set_role_generation(catalog.store.role_generation());
         for body in encode(changes)? {

@@ -1,6 +1,7 @@
 //! Warnings that need an administrator even if the broker is healthy, such as dead letters, unresolved transactions and
 //! early deletion on a full disk. Refreshed every 10 s and reported to `gantry status` and the operator.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use protocol::names::DLQ_PREFIX;
@@ -11,7 +12,8 @@ use crate::disk_health;
 /// Age at which an unresolved half message causes a warning. With the defaults, a connected producer has had 15 checks
 /// by then.
 const MAX_OPEN_AGE: Duration = Duration::from_secs(600);
-/// How long an early deletion is reported. The deletion frees space, so no other sign of it remains later.
+/// How long an early deletion, or one of unread messages, is reported. The deletion frees space, so no other sign of it
+/// remains later.
 const EARLY_DELETION_WARNING_MS: i64 = 24 * 3_600_000;
 /// How long the `ConnectionLimit` warning lasts after a rejected connection.
 const WARNING_DURATION: Duration = Duration::from_secs(60);
@@ -29,6 +31,10 @@ pub fn refresh(broker: &Broker, now_ms: i64) {
     } else {
         Vec::new()
     };
+
+    if broker.role.is_master() {
+        warnings.extend(deleted_unread(broker, now_ms));
+    }
 
     // Each member has its own disk.
     warnings.extend(early_deletion(broker.store.removed_early_ms(), now_ms));
@@ -52,10 +58,9 @@ pub fn all(broker: &Broker) -> Vec<String> {
 fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) -> Vec<String> {
     let mut warnings = Vec::new();
     if let Some(first) = dead_letter_groups.first() {
-        let named = dead_letter_groups[..dead_letter_groups.len().min(MAX_NAMED_GROUPS)].join(", ");
-        let more = if dead_letter_groups.len() > MAX_NAMED_GROUPS { " and others" } else { "" };
+        let named = name_groups(dead_letter_groups);
         warnings.push(format!(
-            "DeadLetters: consumers of {named}{more} moved messages to the dead-letter queue within the last hour, see gantry dead-letters show \
+            "DeadLetters: consumers of {named} moved messages to the dead-letter queue within the last hour, see gantry dead-letters show \
              {first}"
         ));
     }
@@ -67,6 +72,32 @@ fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) ->
         ));
     }
     warnings
+}
+
+/// Returns the `DeletedUnread` warning if a consumer group has lost messages to retention lately.
+fn deleted_unread(broker: &Broker, now_ms: i64) -> Option<String> {
+    let mut groups = BTreeSet::new();
+    broker.offsets.subscriptions.visit(|group, _, subscription| {
+        if subscription
+            .deleted_unread
+            .is_some_and(|count| now_ms - count.last_time_ms < EARLY_DELETION_WARNING_MS)
+        {
+            groups.insert(group.to_owned());
+        }
+    });
+
+    let groups = Vec::from_iter(groups);
+    let first = groups.first()?;
+    Some(format!(
+        "DeletedUnread: within the last 24 hours, retention deleted messages that {} had not consumed, see gantry group \
+         describe {first}",
+        name_groups(&groups)
+    ))
+}
+
+fn name_groups(groups: &[String]) -> String {
+    let named = groups[..groups.len().min(MAX_NAMED_GROUPS)].join(", ");
+    if groups.len() > MAX_NAMED_GROUPS { format!("{named} and others") } else { named }
 }
 
 fn early_deletion(last_ms: Option<i64>, now_ms: i64) -> Option<String> {

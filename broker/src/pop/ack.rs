@@ -1,7 +1,5 @@
-//! ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151) and CHANGE_MESSAGE_INVISIBLETIME (200053). They only update memory;
-//! the next checkpoint persists the change.
-
-use std::sync::Arc;
+//! ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151) and CHANGE_MESSAGE_INVISIBLETIME (200053). They only update memory,
+//! and return what they have changed. In the modes that replicate synchronously, the response waits for its checkpoint.
 
 use protocol::bodies::batch_ack::BatchAcks;
 use protocol::codes::ResponseCode;
@@ -11,6 +9,7 @@ use remoting::Reply;
 
 use super::PopContext;
 use super::queue_state::InvalidHandle;
+use super::state::Unsaved;
 use super::subscription::Subscription;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
@@ -20,23 +19,26 @@ use crate::reads::checks::{find_topic, illegal_queue};
 const MAX_BATCH: usize = 65_536;
 
 /// Acknowledges a message. Clients retry, so a duplicate succeeds until the receipt handle expires.
-pub fn ack(context: &PopContext<'_>, r: &AckMessage<'_>, now_ms: i64) -> Result<(), ResponseError> {
-    let (handle, subscription) = find(context, r)?;
-    match ack_offset(context, &subscription, r.queue_id as u32, r.offset as u64, handle.popped_ms) {
-        Ok(()) => Ok(()),
-        Err(InvalidHandle::Done) if !handle.is_expired(now_ms) => Ok(()),
+pub fn ack(context: &PopContext<'_>, r: &AckMessage<'_>, now_ms: i64) -> Result<Unsaved, ResponseError> {
+    let (handle, unsaved) = find(context, r)?;
+    match ack_offset(context, &unsaved.subscriptions[0], r.queue_id as u32, r.offset as u64, handle.popped_ms)
+    {
+        Ok(()) => Ok(unsaved),
+        // The first acknowledgement may still be waiting for its checkpoint.
+        Err(InvalidHandle::Done) if !handle.is_expired(now_ms) => Ok(unsaved),
         Err(_) => Err(not_in_flight(r)),
     }
 }
 
 /// Acknowledges a batch of messages. As in Java, invalid handles are silently skipped.
-pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), ResponseError> {
+pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<Unsaved, ResponseError> {
     let pop_state = context.pop.state(context)?;
     let mut remaining = MAX_BATCH;
     if batch.acks.is_empty() {
         return Err(ResponseError::new(ResponseCode::NO_MESSAGE, "the batch has no acknowledgements"));
     }
 
+    let mut subscriptions = Vec::new();
     for ack in &batch.acks {
         let Some((source, offsets)) = Source::parse(&ack.source).zip(ack.offsets(remaining)) else {
             let remark =
@@ -50,8 +52,9 @@ pub fn ack_batch(context: &PopContext<'_>, batch: &BatchAcks) -> Result<(), Resp
         for offset in offsets {
             let _ = ack_offset(context, &subscription, ack.queue_id as u32, offset, ack.pop_time);
         }
+        subscriptions.push(subscription);
     }
-    Ok(())
+    Ok(Unsaved { state: pop_state, subscriptions })
 }
 
 /// Gantry's extensions of a change of invisible time.
@@ -70,8 +73,9 @@ pub fn change(
     to: &ChangeInvisibleTime,
     extensions: Extensions,
     now_ms: i64,
-) -> Result<ChangeInvisibleTimeReply, ResponseError> {
-    let (handle, subscription) = find(context, r)?;
+) -> Result<(ChangeInvisibleTimeReply, Unsaved), ResponseError> {
+    let (handle, unsaved) = find(context, r)?;
+    let subscription = &unsaved.subscriptions[0];
     let mut state = subscription.lock();
     let slot = state.slots.get_mut(&(r.queue_id as u32)).ok_or_else(|| not_in_flight(r))?;
     let offset = r.offset as u64;
@@ -90,11 +94,13 @@ pub fn change(
     slot.due_ms = slot.due_ms.min(inflight.until_ms);
 
     let invisible_time = inflight.until_ms - inflight.popped_ms;
-    Ok(ChangeInvisibleTimeReply {
+    let reply = ChangeInvisibleTimeReply {
         pop_time: inflight.popped_ms,
         invisible_time,
         revive_qid: handle.revive_queue,
-    })
+    };
+    drop(state);
+    Ok((reply, unsaved))
 }
 
 /// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error
@@ -106,10 +112,8 @@ pub fn change_response(changed: Result<ChangeInvisibleTimeReply, ResponseError>)
     HandlerResult::Ready(reply)
 }
 
-fn find<'r>(
-    context: &PopContext<'_>,
-    r: &'r AckMessage<'_>,
-) -> Result<(Handle<'r>, Arc<Subscription>), ResponseError> {
+/// Returns the receipt handle, and the one subscription that the request is about to change.
+fn find<'r>(context: &PopContext<'_>, r: &'r AckMessage<'_>) -> Result<(Handle<'r>, Unsaved), ResponseError> {
     let remark = || format!("extraInfo[{:.200}] is not a receipt handle", r.extra_info);
     let handle = Handle::parse(&r.extra_info).ok_or_else(|| ResponseError::illegal_message(remark()))?;
 
@@ -118,8 +122,9 @@ fn find<'r>(
         return Err(ResponseError::illegal_message(illegal_queue(&topic, r.queue_id)));
     }
 
-    let subscription = context.pop.state(context)?.get(&topic.topic_name, &r.consumer_group);
-    Ok((handle, subscription.ok_or_else(|| not_in_flight(r))?))
+    let state = context.pop.state(context)?;
+    let subscription = state.get(&topic.topic_name, &r.consumer_group).ok_or_else(|| not_in_flight(r))?;
+    Ok((handle, Unsaved { state, subscriptions: vec![subscription] }))
 }
 
 fn ack_offset(

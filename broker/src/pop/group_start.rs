@@ -1,12 +1,12 @@
 //! START_POP_GROUP (19042): lets a proxy start a new group at the same moment on all masters of a topic. If each master
 //! chose when its first pop arrived, it would skip the messages sent since the group's first receive.
 
+use protocol::bodies::subscriptions::StartTime;
 use protocol::names::MAX_GROUP;
 use protocol::requests::{StartPopGroup, StartPopGroupReply};
 
 use super::PopContext;
 use super::subscription::Start;
-use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::reads::checks::{find_consumer_group, find_topic};
 
@@ -27,11 +27,12 @@ pub fn start(
         find_consumer_group(context, &r.consumer_group, &r.topic)?;
         // A group is deleted on one master after another. Its running consumers must not bring back the old start from
         // the remaining masters, which would deliver all messages again.
-        let start_ms = start_ms.max(pop_state.deleted_ms(&r.consumer_group).unwrap_or(0));
-        if subscription.fill(context, topic.read_queue_nums as u32, Start::Since { start_ms, now_ms })? {
-            blocking(|| pop_state.save_early(context, &subscription));
+        let deleted_ms = context.offsets.subscriptions.deleted_ms(&r.consumer_group);
+        let start = Start::Since(StartTime::at(start_ms.max(deleted_ms.unwrap_or(0))));
+        if let Some(started) = subscription.fill(context, topic.read_queue_nums as u32, start)? {
+            pop_state.on_started(context, &subscription, started);
         }
     }
 
-    Ok(StartPopGroupReply { broker_time: now_ms, age: subscription.age_ms(context) })
+    Ok(StartPopGroupReply { broker_time: now_ms, age: subscription.age_ms(context, now_ms) })
 }

@@ -21,9 +21,9 @@ use super::state::PopState;
 use super::subscription::{Slot, Start, Subscription};
 use super::{PopContext, archived, priority, retry_owner};
 use crate::archive::cold::{self, Miss};
-use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
+use crate::consumption::deleted_unread;
 use crate::handlers::pull_message;
 use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue};
 use crate::reads::cursor::count_fitting;
@@ -227,9 +227,9 @@ impl PopRequest {
         };
 
         let start = if *name == self.topic { self.start } else { Start::First };
-        if subscription.fill(catalog, topic.read_queue_nums as u32, start)? {
-            // Persist the start offsets: choosing them again after a crash would skip the messages sent in between.
-            blocking(|| pop_state.save_early(catalog, &subscription));
+        let started = subscription.fill(catalog, topic.read_queue_nums as u32, start)?;
+        if let Some(started) = started.filter(|_| self.is_pop) {
+            pop_state.on_started(catalog, &subscription, started);
         }
         Ok(subscription)
     }
@@ -282,9 +282,15 @@ impl PopRequest {
         let (min, max) = slot.queue.bounds();
         let mut upcoming = None;
         if slot.queue_state.committed() >= min || !cold::covers(context, &slot.queue.topic) {
-            context.pop.counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
+            context.pop.counters.dropped.fetch_add(slot.skip_deleted(context, &self.group, min), Relaxed);
         } else {
             upcoming = cold::records(context, &slot.queue, slot.queue_state.next(), min).transpose();
+            let next = slot.queue_state.next();
+            let continues_at =
+                upcoming.as_ref().map_or(min, |found| found.as_ref().map_or(next, |r| r.offsets.start));
+            if next < continues_at {
+                deleted_unread::on_skipped(context, &self.group, &slot.queue, next..continues_at);
+            }
             if upcoming.is_none() {
                 slot.queue_state.mark_in_flight(params, &[], min);
             }
@@ -360,8 +366,9 @@ impl PopRequest {
             let chosen =
                 pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
             let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
-            if slot.queue.bounds().0 > next && cold::covers(context, &slot.queue.topic) {
-                // Retention ran during the selection, which may have skipped messages that the archive has.
+            if slot.queue.bounds().0 > next {
+                // Retention ran during the selection, which may have skipped messages. The next visit finds them in the
+                // archive, or counts them as deleted.
                 pass.is_partial = true;
                 return Ok(None);
             }
@@ -424,6 +431,14 @@ fn mark_in_flight(slot: &mut Slot, params: &PopParams<'_>, found: &[RawRecord<'_
         }
     }
 
+    if params.orderly {
+        for (record, _) in found {
+            if let Some(message_group) = properties::get(record.properties, names::SHARDING_KEY) {
+                slot.queue_state.set_message_group(record.queue_offset as u64, message_group);
+            }
+        }
+    }
+
     slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
     attempts
 }
@@ -448,7 +463,7 @@ pub(super) fn entries_at(
 }
 
 /// Reads the records of these entries into an empty buffer, up to the first damaged one.
-pub(super) fn read<'b>(
+pub(crate) fn read<'b>(
     replica: &Replica,
     entries: &[Entry],
     bytes: &'b mut Vec<u8>,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::pop::HOLDER_PREFIX;
+use protocol::pop::{HOLDER_PREFIX, MAX_MESSAGES};
 use protocol::requests::ChangeInvisibleTime;
 use serde::{Deserialize, Serialize};
 use store::time::is_future;
@@ -51,10 +51,13 @@ pub struct InFlight {
     /// Whether its consumer requested that this delivery not count as an attempt.
     #[serde(rename = "s", skip_serializing_if = "is_default")]
     pub suspended: bool,
-    /// Acknowledged before an earlier message of an orderly batch. As in Java, it is done when that message is, and is
-    /// otherwise redelivered after it. Never set on the first in-flight message.
+    /// Acknowledged before an earlier message of an orderly batch that it must follow. It is done when that message is,
+    /// and is otherwise redelivered after it. Never set on the first in-flight message.
     #[serde(rename = "k", skip_serializing_if = "is_default")]
     pub acked: bool,
+    /// The hash of its message group, if an orderly pop got it. Without one, it is ordered with all messages of its queue.
+    #[serde(rename = "g", skip_serializing_if = "is_default")]
+    pub message_group: Option<u32>,
 }
 
 /// The parameters of a pop that affect the POP state.
@@ -207,7 +210,10 @@ impl QueueState {
         let orderly = params.orderly;
         let until_ms = popped_ms.saturating_add(params.invisible_ms.max(1));
         let inflight = |offset: &u64| {
-            let count = |old: &InFlight| if is_repeated { old.attempts } else { old.attempts_after() };
+            // An orderly consumer must not try a message before the earlier ones have succeeded. Counting an attempt for
+            // the whole batch would make dead letters of all messages behind one that fails.
+            let was_tried = !is_repeated && (!orderly || *offset == self.committed());
+            let count = |old: &InFlight| if was_tried { old.attempts_after() } else { old.attempts };
             let attempts = self.unacked.get(offset).map_or(0, count);
             self.set(
                 *offset,
@@ -223,6 +229,13 @@ impl QueueState {
         if let Some(inflight) = self.unacked.get(&offset).copied() {
             self.set(offset, Some(InFlight { orderly: true, holder: Some(holder), ..inflight }));
             self.attempt_id.get_or_insert_with(|| HOLDER_PREFIX.to_owned());
+        }
+    }
+
+    /// Records the message group of a message that an orderly pop has just got.
+    pub fn set_message_group(&mut self, offset: u64, name: &str) {
+        if let Some(inflight) = self.unacked.get_mut(&offset) {
+            inflight.message_group = Some(crc32fast::hash(name.as_bytes()));
         }
     }
 
@@ -243,7 +256,7 @@ impl QueueState {
     /// Acknowledges the delivery with this pop time and returns its in-flight entry.
     pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<InFlight, InvalidHandle> {
         let inflight = self.find(offset, popped_ms)?;
-        if inflight.orderly && inflight.holder.is_none() && offset > self.committed() {
+        if inflight.orderly && inflight.holder.is_none() && self.must_wait(offset, &inflight) {
             self.set(offset, Some(InFlight { acked: true, ..inflight }));
         } else {
             self.complete(offset);
@@ -302,10 +315,27 @@ impl QueueState {
 
     /// Counts a message as done.
     pub fn complete(&mut self, offset: u64) {
+        let was_orderly = self.unacked.get(&offset).is_some_and(|inflight| inflight.orderly);
         self.set(offset, None);
         while let Some((&first, InFlight { acked: true, .. })) = self.unacked.first_key_value() {
             self.set(first, None);
         }
+
+        if was_orderly {
+            let later = self.unacked.range(offset..).take(MAX_MESSAGES as usize);
+            let released = later.filter(|(offset, later)| later.acked && !self.must_wait(**offset, later));
+            for offset in Vec::from_iter(released.map(|(offset, _)| *offset)) {
+                self.set(offset, None);
+            }
+        }
+    }
+
+    /// Returns whether a message must follow an earlier one that is not acknowledged.
+    fn must_wait(&self, offset: u64, message: &InFlight) -> bool {
+        self.unacked.range(..offset).any(|(_, earlier)| {
+            let groups = earlier.message_group.zip(message.message_group);
+            !earlier.acked && groups.is_none_or(|(earlier, own)| earlier == own)
+        })
     }
 
     /// Makes an expired message available again from this queue.

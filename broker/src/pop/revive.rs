@@ -119,7 +119,9 @@ impl Reviver<'_> {
 
         let min = slot.queue.bounds().0;
         if slot.queue_state.committed() < min && !cold::covers(self.context, &slot.queue.topic) {
-            counters.dropped.fetch_add(slot.queue_state.skip_to(min) as u64, Relaxed);
+            counters
+                .dropped
+                .fetch_add(slot.skip_deleted(self.context, &self.subscription.group, min), Relaxed);
         }
 
         // Failing consumers back off for hours, and their messages would use up the in-flight limit. `changed` means

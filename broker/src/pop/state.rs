@@ -1,40 +1,73 @@
 //! All POP state of one role generation: loaded from the log at its start and checkpointed as it changes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
+use std::time::Instant;
 
 use parking_lot::{Mutex, RwLock};
+use protocol::bodies::subscriptions::StartTime;
 use remoting::shares::{self, Shares};
 use store::RoleGeneration;
 use tracing::warn;
 
 use super::checkpoint::{Journal, Row};
-use super::subscription::{Slot, Subscription, start_at};
+use super::subscription::{FAST_LOCK_TIMEOUT, Slot, Subscription};
 use super::waiters::Polling;
-use crate::clock::now_ms;
+use crate::clock::blocking;
+use crate::consumption::start_time;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets;
 use crate::tables::share::Holder;
 use crate::tables::tenant::Tenant;
 
-/// Maximum number of remembered group deletions.
-const MAX_DELETIONS: usize = 1024;
-
 /// The POP state of a master.
 pub struct PopState {
     pub(super) generation: RoleGeneration,
+    pub(super) loaded_at: Instant,
     /// Keyed by `topic@group`.
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
     in_flight: AtomicUsize,
     /// The part of `in_flight` that each user has.
     shares: Mutex<Shares<Holder>>,
-    /// The groups whose offsets were deleted, and when. Newest first.
-    deletions: Mutex<VecDeque<(String, i64)>>,
     /// The period in which [`super::revive::round`] last checked the timestamps of all in-flight messages.
     pub(super) times_checked: AtomicI64,
+}
+
+/// Changes of the POP state that may not be in the log yet.
+pub struct Unsaved {
+    pub(super) state: Arc<PopState>,
+    pub(super) subscriptions: Vec<Arc<Subscription>>,
+}
+
+impl Unsaved {
+    /// Returns the role generation in which the changes were made.
+    pub fn generation(&self) -> RoleGeneration {
+        self.state.generation
+    }
+
+    /// Returns whether the changes can be combined.
+    pub fn is_same_state(&self, other: &Unsaved) -> bool {
+        Arc::ptr_eq(&self.state, &other.state)
+    }
+
+    /// Adds the changes of another request to the same state.
+    pub fn add(&mut self, other: Unsaved) {
+        assert!(self.is_same_state(&other), "changes of two role generations were combined");
+        self.subscriptions.extend(other.subscriptions);
+    }
+
+    /// Writes one checkpoint with all of the changes.
+    ///
+    /// # Errors
+    /// The checkpoint could not be appended. The changes still apply in memory.
+    pub fn save(mut self, catalog: &Catalog) -> io::Result<()> {
+        self.subscriptions.sort_unstable_by_key(Arc::as_ptr);
+        self.subscriptions.dedup_by(|a, b| Arc::ptr_eq(a, b));
+        self.state.save_changed(catalog, self.subscriptions)
+    }
 }
 
 /// A group's position in a queue that it pops.
@@ -83,11 +116,11 @@ impl PopState {
         });
         let pop_state = PopState {
             generation,
+            loaded_at: Instant::now(),
             subscriptions: RwLock::default(),
             journal: Mutex::new(journal),
             in_flight: 0.into(),
             shares: Mutex::default(),
-            deletions: Mutex::default(),
             times_checked: 0.into(),
         };
 
@@ -99,7 +132,8 @@ impl PopState {
             };
 
             let published = catalog.offsets.get(&group, &topic, id as i32);
-            queue_state.skip_to(start_at(catalog, &queue, published));
+            // Deleted messages are skipped later, where they are counted.
+            queue_state.skip_to((published.unwrap_or(0).max(0) as u64).min(queue.next()));
             pop_state.on_delivered(&group, queue_state.in_flight());
             pop_state
                 .get_or_create(&topic, &group)
@@ -135,6 +169,29 @@ impl PopState {
         subscription.reconciled(catalog).slots.iter().map(|(id, slot)| (*id, position(slot))).collect()
     }
 
+    /// Saves where a group has started to pop a topic. Choosing that again after a crash would skip the messages that
+    /// were sent in between.
+    pub(super) fn on_started(&self, catalog: &Catalog, subscription: &Arc<Subscription>, start: StartTime) {
+        if start_time::record_if_new(catalog, &subscription.group, &subscription.topic, start) {
+            start_time::save(catalog);
+        }
+        if start.time_ms > 0 {
+            blocking(|| self.save_early(catalog, subscription));
+        }
+    }
+
+    /// Checkpoints these subscriptions in one write. Like a send, it runs on the caller's thread unless it has to wait
+    /// for the journal or to write a snapshot.
+    fn save_changed(&self, catalog: &Catalog, changed: Vec<Arc<Subscription>>) -> io::Result<()> {
+        let mut journal =
+            self.journal.try_lock_for(FAST_LOCK_TIMEOUT).unwrap_or_else(|| blocking(|| self.journal.lock()));
+        if journal.needs_snapshot(&catalog.store) {
+            blocking(|| self.write(catalog, &mut journal, changed))
+        } else {
+            self.write(catalog, &mut journal, changed)
+        }
+    }
+
     /// Checkpoints one subscription immediately. After a failure, the next [`PopState::save`] retries or reports it.
     pub(super) fn save_early(&self, catalog: &Catalog, subscription: &Arc<Subscription>) {
         let _ = self.write(catalog, &mut self.journal.lock(), vec![subscription.clone()]);
@@ -151,12 +208,6 @@ impl PopState {
         change: impl FnOnce(io::Result<()>) -> T,
     ) -> T {
         let mut journal = self.journal.lock();
-        if let Scope::Group(group) = scope {
-            let mut deletions = self.deletions.lock();
-            deletions.push_front((group.to_owned(), now_ms()));
-            deletions.truncate(MAX_DELETIONS);
-        }
-
         let mut affected = self.all();
         affected.retain(|subscription| scope.covers(subscription));
         for subscription in &affected {
@@ -170,11 +221,6 @@ impl PopState {
             change(self.write(catalog, &mut journal, affected.clone()).map(|()| catalog.store.flush_now()));
         affected.iter().for_each(|subscription| polling.wake(subscription.origin(), &subscription.group));
         changed
-    }
-
-    /// Returns when a group's offsets were last deleted in this role generation.
-    pub(super) fn deleted_ms(&self, group: &str) -> Option<i64> {
-        self.deletions.lock().iter().find(|(deleted, _)| deleted == group).map(|(_, at_ms)| *at_ms)
     }
 
     fn write(
@@ -251,7 +297,7 @@ impl PopState {
 }
 
 /// Returns the physical offset up to which the log survives a power loss, and also a failover if sends wait for slaves.
-fn safe_offset(catalog: &Catalog) -> u64 {
+pub(crate) fn safe_offset(catalog: &Catalog) -> u64 {
     let own = catalog.store.flushed_offset().min(catalog.store.confirmed());
     match catalog.live.load().required_acks() {
         0 | 1 => own,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use protocol::bodies::subscriptions::StartTime;
 use protocol::codes::ResponseCode;
 use store::Queue;
 
@@ -17,14 +18,16 @@ use super::queue_state::QueueState;
 use crate::archive::cold;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
+use crate::consumption::{deleted_unread, start_time};
 use crate::reads::in_memory;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
+use crate::tables::subscriptions::Loss;
 use crate::tables::tenant::Tenant;
 
-/// How long to wait for the lock before yielding the worker thread. A task that holds it for longer than this is
+/// How long to wait for a lock before yielding the worker thread. A task that holds it for longer than this is
 /// probably blocked on disk I/O.
-const FAST_LOCK_TIMEOUT: Duration = Duration::from_millis(1);
+pub(super) const FAST_LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// One group on one topic, which may be a retry topic.
 pub struct Subscription {
@@ -41,10 +44,10 @@ pub struct State {
     pub turn: usize,
     /// The user of the latest request. Background tasks count offsets and messages in flight against its shares.
     pub tenant: Option<Tenant>,
+    /// When a pop, a peek or a notification last looked at the queues. Not persisted.
+    pub visited_at: Option<Instant>,
     /// Queues whose state was dropped since the last checkpoint.
     removed: BTreeSet<u32>,
-    /// When the group was started on this master, and how many milliseconds before that its start lies. Not persisted.
-    started: Option<(Instant, i64)>,
 }
 
 /// Where a group starts that is new to a topic.
@@ -52,11 +55,8 @@ pub struct State {
 pub enum Start {
     First,
     NearEnd,
-    /// Near the end, but not after the first message that was stored since `start_ms`.
-    Since {
-        start_ms: i64,
-        now_ms: i64,
-    },
+    /// Near the end, but not after the first message that was stored since this time.
+    Since(StartTime),
     /// Nowhere yet: the request is rejected, so that the proxy starts the group on all masters.
     Deferred,
 }
@@ -77,6 +77,18 @@ pub struct Slot {
 impl Slot {
     pub fn new(queue: Arc<Queue>, queue_state: QueueState, published: Option<i64>) -> Slot {
         Slot { queue, queue_state, due_ms: 0, published, pending: None, is_saved: false }
+    }
+
+    /// Moves past the messages below `min`, which retention has deleted, and counts them as lost to `group`. Returns how
+    /// many were in flight.
+    pub fn skip_deleted(&mut self, catalog: &Catalog, group: &str, min: u64) -> u64 {
+        let offsets = self.queue_state.next()..min;
+        let in_flight = self.queue_state.skip_to(min) as u64;
+        if in_flight > 0 || !offsets.is_empty() {
+            let loss = Loss { group, topic: &self.queue.topic, queue: self.queue.id, offsets, in_flight };
+            deleted_unread::count(catalog, &loss);
+        }
+        in_flight
     }
 }
 
@@ -120,35 +132,54 @@ impl Subscription {
         protocol::pop::origin(&self.topic, &self.group).unwrap_or(&self.topic)
     }
 
-    /// Returns how long ago the group started: `None` if it is new to the topic, `i64::MAX` if that is not known.
-    pub fn age_ms(&self, catalog: &Catalog) -> Option<i64> {
-        let state = self.reconciled(catalog);
-        let age = |(at, before_ms): (Instant, i64)| before_ms.saturating_add(at.elapsed().as_millis() as i64);
-        (!self.is_new(catalog, &state)).then(|| state.started.map_or(i64::MAX, age))
+    /// Returns how long ago the group started: `None` if it is new to the topic, `i64::MAX` if it reads from the first
+    /// message.
+    pub fn age_ms(&self, catalog: &Catalog, now_ms: i64) -> Option<i64> {
+        let is_unread = self.is_unread(catalog, &self.reconciled(catalog));
+        match start_time::find(catalog, &self.group, &self.topic) {
+            Some(start) if start.time_ms > 0 => Some((now_ms - start.time_ms).max(0)),
+            None if is_unread => None,
+            _ => Some(i64::MAX),
+        }
     }
 
-    fn is_new(&self, catalog: &Catalog, state: &State) -> bool {
-        state.slots.is_empty() && catalog.offsets.of(&self.group, &self.topic).is_empty()
+    /// Returns whether the group has no position in any queue of the topic on this broker.
+    fn is_unread(&self, catalog: &Catalog, state: &State) -> bool {
+        state.slots.is_empty() && !catalog.offsets.has_any(&self.group, &self.topic)
     }
 
-    /// Creates missing state for the first `queues` queues. Returns true if the group is new to the topic and starts
-    /// near its end.
-    pub fn fill(&self, catalog: &Catalog, queues: u32, start: Start) -> Result<bool, ResponseError> {
-        let mut state = self.reconciled(catalog);
-        state.tenant = Tenant::current();
-
-        // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
-        let start = if start != Start::First && self.is_new(catalog, &state) { start } else { Start::First };
-        match start {
-            Start::First => {}
-            Start::NearEnd => state.started = Some((Instant::now(), 0)),
-            Start::Since { start_ms, now_ms } => state.started = Some((Instant::now(), now_ms - start_ms)),
-            Start::Deferred => {
+    /// Returns where the group starts if it has not read the topic here.
+    fn decide_start(&self, catalog: &Catalog, requested: Start) -> Result<StartTime, ResponseError> {
+        let start = match (requested, start_time::find(catalog, &self.group, &self.topic)) {
+            (Start::First, _) => StartTime::FIRST,
+            (Start::Since(requested), Some(stored)) if requested.time_ms < stored.time_ms => requested,
+            (_, Some(stored)) => stored,
+            (Start::Since(requested), None) => requested,
+            (Start::NearEnd, None) => StartTime::at(catalog.uninformed.new_start_ms()),
+            (Start::Deferred, None) => {
                 let remark =
                     format!("group[{}] is new to topic[{}], send START_POP_GROUP", self.group, self.topic);
                 return Err(ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark));
             }
-        }
+        };
+        Ok(start)
+    }
+
+    /// Creates missing state for the first `queues` queues. If the group had not read the topic here, returns where it
+    /// has started, for [`super::state::PopState::on_started`].
+    pub fn fill(
+        &self,
+        catalog: &Catalog,
+        queues: u32,
+        start: Start,
+    ) -> Result<Option<StartTime>, ResponseError> {
+        let mut state = self.reconciled(catalog);
+        state.tenant = Tenant::current();
+        state.visited_at = Some(Instant::now());
+
+        // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
+        let is_unread = self.is_unread(catalog, &state);
+        let start = if is_unread { self.decide_start(catalog, start)? } else { StartTime::FIRST };
 
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
         crate::tables::limits::check_offsets(
@@ -159,18 +190,26 @@ impl Subscription {
         )
         .map_err(|error| ResponseError::failed(error.remark))?;
 
+        // All offsets are found before any is used. After an error, the remaining queues would count as added later.
+        let mut slots = Vec::new();
         for queue in missing.into_iter().filter_map(|id| catalog.store.queue_or_create(&self.topic, id)) {
             let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
-            let offset = match start {
-                Start::First | Start::Deferred => start_at(catalog, &queue, published),
-                Start::NearEnd => start_near_end(catalog, &queue)?,
-                Start::Since { start_ms, .. } => start_near_end(catalog, &queue)?
-                    .min(blocking(|| catalog.store.offset_at_or_after(&queue, start_ms))?),
+            let offset = if start.time_ms <= 0 {
+                start_at(catalog, &queue, published)
+            } else {
+                start_near_end(catalog, &queue)?.min(start_time::offset(catalog, &queue, start)?)
             };
-            state.slots.insert(queue.id, Slot::new(queue, QueueState::new(offset), published));
+            slots.push((queue.id, Slot::new(queue, QueueState::new(offset), published)));
         }
 
-        Ok(start != Start::First)
+        for (_, slot) in &slots {
+            let deleted_to = slot.queue_state.next().min(slot.queue.bounds().0);
+            if deleted_to > 0 && !cold::covers(catalog, &self.topic) {
+                blocking(|| deleted_unread::on_skipped(catalog, &self.group, &slot.queue, 0..deleted_to));
+            }
+        }
+        state.slots.extend(slots);
+        Ok(is_unread.then_some(start))
     }
 
     /// Advances the consumer offsets, given the physical offset up to which the log is durable.

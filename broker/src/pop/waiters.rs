@@ -70,6 +70,13 @@ impl Polling {
         matching.map(|(_, list)| list.wake_handles.len()).sum()
     }
 
+    /// Returns whether any pop or notification of a group waits for a topic.
+    pub(super) fn has_waiting(&self, topic: &str, group: &str) -> bool {
+        let inner = self.inner.lock();
+        let mut lists = inner.wait_lists.get(&offsets::key(topic, group)).into_iter().flatten();
+        lists.any(|(_, list)| !list.wake_handles.is_empty())
+    }
+
     /// Keeps a stalled connection from blocking its group: a head whose client does not read is never polled. Wakes
     /// each head. If it has not been polled by the next sweep, the requests of its connection leave the list until the
     /// connection recovers.

@@ -18,7 +18,8 @@ use crate::settings::config::Config;
 use crate::tables::catalog::Catalog;
 use crate::tables::persist::{self, Damage};
 
-const TABLES: [&str; 6] = ["topics", "groups", "offsets", "offsets-taken", "request-modes", "users"];
+const TABLES: [&str; 7] =
+    ["topics", "groups", "offsets", "offsets-taken", "subscriptions", "request-modes", "users"];
 /// How long the warning about a completed repair lasts.
 const REPAIR_WARNING_DURATION: Duration = Duration::from_secs(3600);
 /// Grace period before missing segments are reported. Replicas delete an expired segment up to one retention check

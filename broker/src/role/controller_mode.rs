@@ -15,6 +15,7 @@ mod report;
 mod retirement;
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use daemon::tasks::Tasks;
@@ -32,6 +33,12 @@ use crate::broker::Broker;
 /// # Errors
 /// Disk I/O failed, or a store that has had elected masters is configured for a fixed mode.
 pub fn prepare(broker: &Broker) -> io::Result<()> {
+    record_run(broker)?;
+    broker.may_lack_tail.store(broker.store.is_unclean(), Ordering::SeqCst);
+    Ok(())
+}
+
+fn record_run(broker: &Broker) -> io::Result<()> {
     if broker.failover.is_some() {
         // The log's tail may still be truncated, so confirm nothing until a master does.
         confirm(broker, 0);
@@ -40,7 +47,15 @@ pub fn prepare(broker: &Broker) -> io::Result<()> {
     }
 
     match broker.store.epochs().promised {
-        0 => Ok(()),
+        0 => {
+            // A master must start even on a full disk.
+            if let Err(e) = broker.record_flush_mode(broker.live.load().flush) {
+                tracing::warn!(
+                    "write doubt.json: {e}; running consumers may skip messages after the next power loss"
+                );
+            }
+            Ok(())
+        }
         epoch => Err(io::Error::other(format!(
             "it belongs to a group with elected masters (epoch {epoch}); set enableControllerMode=true, or, to go back to a fixed master, remove epochs.json from the stores of all members while their logs are equal"
         ))),

@@ -2,6 +2,7 @@
 //! a failover, and a table may have lost entries.
 
 use std::io;
+use std::sync::atomic::Ordering;
 
 use protocol::bodies::topic_config::perm;
 use protocol::mqtt::names::DEFAULT_TOPIC;
@@ -11,7 +12,8 @@ use tracing::warn;
 use crate::broker::Broker;
 use crate::tables::topics::read_write_topic;
 
-/// Recreates missing topics and clamps consumer offsets to the ends of their queues. Blocks on disk I/O.
+/// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
+/// running consumers continue from the stored offsets. Blocks on disk I/O.
 ///
 /// # Errors
 /// Clamped offsets could not be persisted.
@@ -23,6 +25,18 @@ pub fn reconcile_with_log(broker: &Broker) -> io::Result<()> {
     }
     let clamped = clamp_offsets(broker);
     crate::archive::tables::reset_consumers_after_restore(broker, log_end);
+
+    // The stored offsets lag behind running consumers, so these can be past the end of the log even if none was clamped.
+    if broker.may_lack_tail.swap(false, Ordering::SeqCst) || clamped > 0 {
+        broker.offsets.rewind_consumers(|topic| broker.topics.get(topic).is_some());
+    }
+    // In controller mode, the controllers decide when the mark is cleared.
+    if broker.failover.is_none()
+        && let Err(e) = broker.store.clear_unclean()
+    {
+        warn!("write doubt.json: {e}");
+    }
+
     if clamped == 0 {
         return Ok(());
     }

@@ -23,7 +23,9 @@ use super::state::{Role, RoleRequest, TargetRole};
 use crate::archive::{self, handover};
 use crate::broker::Broker;
 use crate::clock::blocking;
+use crate::consumption::{exchange, retries, scan};
 use crate::metadata::apply;
+use crate::peers::Peers;
 use crate::pop;
 use crate::schedule::delays;
 use crate::settings::live::FlushMode;
@@ -165,8 +167,8 @@ async fn run_role(
     }
 }
 
-/// Starts a master's tasks that write on their own: delays, timers, transaction checks and POP. They are separate tasks,
-/// because they block on disk I/O.
+/// Starts a master's tasks that write on their own: delays, timers, transaction checks, POP, and the upkeep of consumer
+/// groups. They are separate tasks, because they block on disk I/O.
 fn spawn_schedulers(
     broker: &Arc<Broker>,
     generation: RoleGeneration,
@@ -192,7 +194,9 @@ fn spawn_schedulers(
 
     let b = broker.clone();
     let end = ended.clone();
-    let checks = async move { checks::run(&b.transaction_context(), generation, end).await };
+    let checks = async move {
+        checks::run(&b.transaction_context(), &Peers::new(b.client_options()), generation, end).await;
+    };
     schedulers.spawn_until("transaction-checks", stepped_down(), checks);
 
     let b = broker.clone();
@@ -200,7 +204,27 @@ fn spawn_schedulers(
     let pops = async move { pop::maintenance::run(&b.pop_context(), end).await };
     schedulers.spawn_until("pop-maintenance", stepped_down(), pops);
 
+    let b = broker.clone();
+    let start_times = async move { exchange::run(&b, &Peers::new(b.client_options())).await };
+    schedulers.spawn_until("start-times", stepped_down(), until_ended(ended.clone(), start_times));
+
+    let b = broker.clone();
+    let retries = async move { retries::run(&b, generation).await };
+    schedulers.spawn_until("retry-moves", stepped_down(), until_ended(ended.clone(), retries));
+
+    let b = broker.clone();
+    let scans = async move { scan::run(&b).await };
+    schedulers.spawn_until("deleted-unread", stepped_down(), until_ended(ended.clone(), scans));
+
     schedulers
+}
+
+/// Runs a task that never returns, and cancels it when the role generation ends.
+async fn until_ended(mut ended: watch::Receiver<bool>, task: impl Future<Output = ()>) {
+    tokio::select! {
+        _ = ended.wait_for(|ended| *ended) => {}
+        () = task => {}
+    }
 }
 
 /// Accepts and immediately closes replication connections, so that slaves look for their master elsewhere without

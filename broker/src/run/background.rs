@@ -17,6 +17,9 @@ const CLIENT_SCAN_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
 const RETENTION_HOLD_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Interval for comparing the features in use with those that the store lists.
+const FEATURE_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Starts the tasks of a broker that serves clients.
 pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch::Receiver<bool>) -> Tasks {
     let mut background = Tasks::default();
@@ -37,6 +40,7 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
 /// Starts the tasks that a store needs whether or not the broker serves clients.
 pub(super) fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut Tasks) {
     tasks.spawn("offset-persistence", persist_offsets(broker.clone()));
+    tasks.spawn("features", record_features(broker.clone()));
     tasks.spawn("disk-health", disk_health::watch(broker.clone(), health.clone()));
     tasks.spawn("retention-hold", update_retention_hold(broker.clone()));
     let broker = broker.clone();
@@ -109,6 +113,14 @@ async fn persist_offsets(broker: Arc<Broker>) {
         if let Ok(Err(e)) = tokio::task::spawn_blocking(persist).await {
             warn!("consumer offsets not written, retrying: {e}");
         }
+    }
+}
+
+/// Records the features that come into use without a change of settings, such as by replication.
+async fn record_features(broker: Arc<Broker>) {
+    loop {
+        crate::clock::blocking(|| broker.record_features());
+        tokio::time::sleep(FEATURE_INTERVAL).await;
     }
 }
 

@@ -19,6 +19,7 @@ use crate::tables::groups::{self, Groups};
 use crate::tables::limits;
 use crate::tables::offsets::{self, Offsets, Queues};
 use crate::tables::persist::LoadError;
+use crate::tables::subscriptions::Uninformed;
 use crate::tables::topics::{self, Topics};
 
 /// Maximum topics or groups per disk write. Bounds how long a large request blocks other changes.
@@ -34,6 +35,8 @@ pub struct Catalog {
     pub groups: Groups,
     /// Consumer offsets.
     pub offsets: Offsets,
+    /// Whether this master has yet to learn the start times of the other broker groups.
+    pub uninformed: Uninformed,
     /// Replicates table changes to slaves through the commit log.
     pub metadata: MetadataLog,
     /// Notified when the broker must register with the name servers again.
@@ -73,6 +76,7 @@ impl Catalog {
             )?,
             groups: Groups::load(&dir, now_ms())?,
             offsets: Offsets::load(&dir, now_ms())?,
+            uninformed: Uninformed::default(),
             metadata: MetadataLog::new(store),
             changed: Notify::new(),
             replica,

@@ -248,6 +248,16 @@ impl Clients {
             .collect()
     }
 
+    /// Returns where the consumers of a connected group ask to start, unless they broadcast.
+    pub fn start_position(&self, group: &str) -> Option<ConsumeFromWhere> {
+        let inner = self.inner.lock();
+        inner
+            .consumers
+            .get(group)
+            .filter(|c| c.message_model == MessageModel::Clustering)
+            .map(|c| c.from_where)
+    }
+
     /// Returns the model of a connected group.
     pub fn message_model(&self, group: &str) -> Option<MessageModel> {
         self.inner.lock().consumers.get(group).map(|c| c.message_model)
@@ -275,6 +285,11 @@ impl Clients {
                     .collect(),
             })
         })
+    }
+
+    /// Returns whether a producer group has members, directly or through a proxy.
+    pub fn has_producers(&self, group: &str) -> bool {
+        self.with_all(|all| all.iter().any(|table| table.producers.contains_key(group)))
     }
 
     /// Returns the connections of a producer group; `None` when there are none.

@@ -14,12 +14,16 @@ use crate::tables::usage::Size;
 /// Usage, in percent of a limit, from which a warning is raised.
 const WARNING_THRESHOLD_PERCENT: usize = 80;
 
+/// A subscription takes about as much memory as this many offsets. Both tables are limited by `maxConsumerOffsets`.
+const OFFSETS_PER_SUBSCRIPTION: usize = 4;
+
 /// A table with a limit.
 #[derive(Debug, Clone, Copy)]
 enum Table {
     Topics,
     Groups,
     Offsets,
+    Subscriptions,
     Queues,
     Attributes,
 }
@@ -83,6 +87,12 @@ impl Table {
                 entry_kind: "consumer offsets",
                 setting: "maxConsumerOffsets",
                 used: catalog.offsets.count(),
+                limit: config.max_offsets,
+            },
+            Table::Subscriptions => Usage {
+                entry_kind: "start times, each of which counts as four offsets",
+                setting: "maxConsumerOffsets",
+                used: catalog.offsets.subscriptions.len() * OFFSETS_PER_SUBSCRIPTION,
                 limit: config.max_offsets,
             },
         }
@@ -171,13 +181,19 @@ pub fn check_offsets(
     )
 }
 
+/// Returns whether there is room for another start time of a group.
+pub fn has_room_for_start(catalog: &Catalog, group: &str) -> bool {
+    catalog.offsets.subscriptions.has_room(group, catalog.config.max_offsets / OFFSETS_PER_SUBSCRIPTION)
+}
+
 /// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
 /// the text makes the operator write a status update.
 pub fn warning(catalog: &Catalog) -> Option<String> {
-    let usage = [Table::Topics, Table::Groups, Table::Offsets, Table::Queues, Table::Attributes]
+    let usage = [Table::Topics, Table::Groups, Table::Offsets, Table::Subscriptions, Table::Queues, Table::Attributes]
         .map(|table| table.usage(catalog));
     let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * WARNING_THRESHOLD_PERCENT);
-    let near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
+    let mut near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
+    near.dedup();
     (!near.is_empty()).then(|| {
         format!(
             "TableNearLimit: at least {WARNING_THRESHOLD_PERCENT} % of {} is used, delete unused topics and groups or raise the limit",

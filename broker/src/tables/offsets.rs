@@ -12,9 +12,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use protocol::bodies::data_version::DataVersion;
 
+use crate::clock::now_ms;
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::resets::Resets;
 use crate::tables::share::Share;
+use crate::tables::subscriptions::Subscriptions;
 use table::Table;
 
 /// Offset by queue id.
@@ -22,6 +24,8 @@ pub type Queues = BTreeMap<i32, i64>;
 
 /// All consumer offsets, under `topic@group` as in Java.
 pub struct Offsets {
+    /// What else is stored under these keys. It is persisted, replicated and deleted with the offsets.
+    pub subscriptions: Subscriptions,
     inner: Mutex<Inner>,
     /// Whether any offset reset is pending, which lets pulls skip the lock. Modified only under the lock.
     resetting: AtomicBool,
@@ -82,6 +86,7 @@ impl Offsets {
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         let inner = Inner { table: table.into_iter().collect(), version, ..Inner::default() };
         Ok(Offsets {
+            subscriptions: Subscriptions::load(dir)?,
             count: inner.table.count.clone(),
             inner: Mutex::new(inner),
             resetting: AtomicBool::new(false),
@@ -131,6 +136,17 @@ impl Offsets {
         self.update_resetting(&inner);
     }
 
+    /// Moves the running consumers of topics that pass `is_pulled` back to their stored offsets, if they are past them.
+    pub fn rewind_consumers(&self, is_pulled: impl Fn(&str) -> bool) {
+        for (key, queues) in self.all().0 {
+            if key.rsplit_once('@').is_some_and(|(topic, _)| is_pulled(topic)) {
+                let mut inner = self.inner.lock();
+                inner.resets.add_rewinds(&key, &queues);
+                self.update_resetting(&inner);
+            }
+        }
+    }
+
     /// Returns the offset to which a pull must be redirected because of a pending reset, if any.
     pub fn reset_to(&self, group: &str, topic: &str, queue: i32, offset: i64) -> Option<i64> {
         if !self.is_resetting() {
@@ -156,6 +172,11 @@ impl Offsets {
         self.inner.lock().table.get(&key(topic, group)).cloned().unwrap_or_default()
     }
 
+    /// Returns whether a group has an offset in any queue of a topic.
+    pub fn has_any(&self, group: &str, topic: &str) -> bool {
+        self.inner.lock().table.get(&key(topic, group)).is_some()
+    }
+
     /// Returns the topics a group has offsets on.
     pub fn topics_of(&self, group: &str) -> Vec<String> {
         self.inner.lock().table.topics_of(group).map(str::to_owned).collect()
@@ -169,11 +190,13 @@ impl Offsets {
     /// Removes all offsets of a group.
     pub fn remove_group(&self, group: &str) {
         self.remove(|table| table.topics_of(group).map(|topic| key(topic, group)).collect());
+        self.subscriptions.remove_group(group, now_ms());
     }
 
     /// Removes all offsets on a topic.
     pub fn remove_topic(&self, topic: &str) {
         self.remove(|table| table.groups_of(topic).map(|group| key(topic, group)).collect());
+        self.subscriptions.remove_topic(topic);
     }
 
     fn remove(&self, keys: impl FnOnce(&Table) -> Vec<String>) {
@@ -224,6 +247,7 @@ impl Offsets {
     /// Starts tracking changes for [`Offsets::take_changed`].
     pub fn track_changes(&self) {
         self.inner.lock().unlogged.get_or_insert_default();
+        self.subscriptions.track_changes();
     }
 
     /// Returns the current offsets of the keys that changed since the last call. `None` marks a removed key.
@@ -244,6 +268,9 @@ impl Offsets {
 
     /// Persists the changed keys. Durable on return. After an error, the next call retries them.
     pub fn persist(&self, now_ms: i64) -> io::Result<()> {
+        // First, because the offsets have a slave's position in the log of changes.
+        self.subscriptions.persist()?;
+
         let mut journal = self.journal.lock();
         let changed = {
             let mut inner = self.inner.lock();

@@ -21,6 +21,14 @@ pub struct Resets {
 struct Reset {
     offset: i64,
     redirects_left: u32,
+    /// Whether a consumer may also continue before the offset.
+    is_rewind: bool,
+}
+
+impl Reset {
+    fn allows(&self, offset: i64) -> bool {
+        offset == self.offset || (self.is_rewind && offset < self.offset)
+    }
 }
 
 impl Resets {
@@ -31,16 +39,23 @@ impl Resets {
 
     /// Adds pending resets of these queues to the given offsets.
     pub fn add(&mut self, key: &str, queues: &Queues) {
-        let new = queues
-            .iter()
-            .map(|(queue, offset)| (*queue, Reset { offset: *offset, redirects_left: MAX_REDIRECTS }));
+        let reset = |offset: &i64| Reset { offset: *offset, redirects_left: MAX_REDIRECTS, is_rewind: false };
+        let new = queues.iter().map(|(queue, offset)| (*queue, reset(offset)));
         self.table.entry(key.to_owned()).or_default().extend(new);
+    }
+
+    /// Like [`Resets::add`], but moves only the consumers that are past these offsets. Keeps pending resets.
+    pub fn add_rewinds(&mut self, key: &str, queues: &Queues) {
+        let pending = self.table.entry(key.to_owned()).or_default();
+        for (queue, offset) in queues {
+            pending.entry(*queue).or_insert(Reset { offset: *offset, redirects_left: MAX_REDIRECTS, is_rewind: true });
+        }
     }
 
     /// Returns the offset to which a pull must be redirected, if any. A pull from the reset offset completes the reset.
     pub fn on_pull(&mut self, key: &str, queue: i32, offset: i64) -> Option<i64> {
         let reset = self.table.get_mut(key)?.get_mut(&queue)?;
-        if reset.offset == offset || reset.redirects_left == 0 {
+        if reset.allows(offset) || reset.redirects_left == 0 {
             self.end(key, |q, _| q == queue);
             return None;
         }
@@ -52,7 +67,7 @@ impl Resets {
     /// Returns whether a commit is accepted. While a reset is pending, only the reset offset is.
     pub fn accepts(&self, key: &str, queue: i32, offset: i64) -> bool {
         let reset = self.table.get(key).and_then(|queues| queues.get(&queue));
-        reset.is_none_or(|reset| reset.offset == offset)
+        reset.is_none_or(|reset| reset.allows(offset))
     }
 
     /// Completes resets on a slave when the master replicates a different offset, which it accepts only after the reset
@@ -78,6 +93,16 @@ impl Resets {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rewind_moves_no_consumer_forward() {
+        for (offset, redirect) in [(9, None), (10, None), (11, Some(10))] {
+            let mut resets = Resets::default();
+            resets.add_rewinds("T@G", &Queues::from([(0, 10)]));
+            assert_eq!(resets.accepts("T@G", 0, offset), redirect.is_none());
+            assert_eq!(resets.on_pull("T@G", 0, offset), redirect);
+        }
+    }
 
     fn pending(queues: &[(i32, i64)]) -> Resets {
         let mut resets = Resets::default();

@@ -65,6 +65,11 @@ impl Users {
         self.table.read().values().cloned().collect()
     }
 
+    /// Returns whether any user has quotas.
+    pub fn has_quotas(&self) -> bool {
+        self.table.read().values().any(StoredUser::has_quotas)
+    }
+
     /// Returns the number of users whose password cannot be unsealed with any of the inner user's secrets.
     pub fn locked(&self) -> usize {
         self.locked.load(Ordering::Relaxed)

@@ -16,10 +16,11 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::open::CheckLimits;
+use super::open::{CheckLimits, Open, Overdue, RoundPlan};
 use super::resolve::Resolution;
-use super::{TransactionContext, half};
+use super::{TransactionContext, half, superseded};
 use crate::clock::{blocking, now_ms};
+use crate::peers::Peers;
 use crate::schedule::pending;
 use crate::tables::clients::SendOutcome;
 use crate::writes::copy::{copy_to, encode_copy};
@@ -36,16 +37,18 @@ const MAX_STALLED_BATCHES: usize = 2 * BATCHES_PER_SECOND;
 /// Runs transaction checks until the role generation ends.
 pub async fn run(
     context: &TransactionContext<'_>,
+    peers: &Peers,
     generation: RoleGeneration,
     mut ended: watch::Receiver<bool>,
 ) {
     tokio::select! {
         _ = ended.wait_for(|ended| *ended) => {}
-        () = check(context, generation) => {}
+        () = check(context, peers, generation) => {}
     }
 }
 
-async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
+async fn check(context: &TransactionContext<'_>, peers: &Peers, generation: RoleGeneration) {
+    let inherited_end = context.store.written();
     while let Err(e) = blocking(|| context.transactions.begin_generation(context, generation)) {
         if context.store.role_generation() != generation {
             return;
@@ -59,7 +62,9 @@ async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
         || context.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
     next_round();
 
-    let mut last_round = Instant::now();
+    let overdue = Overdue { inherited_end, interval_ms: interval.as_millis() as i64 };
+    let began = Instant::now();
+    let mut last_round = began;
     let mut turn = 0;
     let mut is_failing = false;
     while let Some(polled) = blocking(|| context.transactions.poll(context, now_ms())) {
@@ -79,17 +84,31 @@ async fn check(context: &TransactionContext<'_>, generation: RoleGeneration) {
 
         sleep(POLL_INTERVAL.min(interval)).await;
         // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
-        if last_round.elapsed() >= interval
-            && !context.archive.lease.has_expired()
-            && !context.store.is_full()
-        {
-            let mut round = Round::begin(context, now_ms(), turn);
-            while blocking(|| round.send_batch(context)) {
-                sleep(BATCH_INTERVAL).await;
-            }
-            turn = round.turn;
-            blocking(|| round.end(context));
-            // Count from the end of the round, so that the last producer checked gets a full interval to respond.
+        if context.archive.lease.has_expired() || context.store.is_full() {
+            continue;
+        }
+
+        // A new master does not wait for its first interval, or repeated failovers would postpone checks without end.
+        // Producers connect to it one by one, so it tries again until the interval is over.
+        let is_regular = last_round.elapsed() >= interval;
+        let mut round = if is_regular {
+            blocking(|| Round::begin(context, now_ms(), turn))
+        } else if began.elapsed() < interval {
+            blocking(|| Round::begin_overdue(context, now_ms(), turn, overdue))
+        } else {
+            continue;
+        };
+
+        superseded::end_resolved_elsewhere(context, peers, round.halves()).await;
+        while blocking(|| round.send_batch(context)) {
+            sleep(BATCH_INTERVAL).await;
+        }
+        let has_sent = round.turn != turn;
+        turn = round.turn;
+        blocking(|| round.end(context));
+
+        // Count from the end of the round, so that the last producer checked gets a full interval to respond.
+        if is_regular || has_sent {
             last_round = Instant::now();
             next_round();
         }
@@ -117,15 +136,31 @@ pub struct Round {
 impl Round {
     /// Plans a round. `turn` is the number of checks sent in earlier rounds.
     pub fn begin(context: &TransactionContext<'_>, now_ms: i64, turn: usize) -> Round {
+        Round::plan(context, now_ms, turn, |open, limits| open.plan_round(now_ms, limits))
+    }
+
+    /// Plans a round with only the checks that a new master owes, to producer groups that are connected.
+    fn begin_overdue(context: &TransactionContext<'_>, now_ms: i64, turn: usize, overdue: Overdue) -> Round {
+        let is_connected = |group: &str| context.clients.has_producers(group);
+        Round::plan(context, now_ms, turn, |open, limits| {
+            open.plan_overdue(now_ms, limits, overdue, is_connected)
+        })
+    }
+
+    fn plan(
+        context: &TransactionContext<'_>,
+        now_ms: i64,
+        turn: usize,
+        plan: impl FnOnce(&mut Open, CheckLimits) -> RoundPlan,
+    ) -> Round {
         let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
         let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
 
         // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
         let _ = context.transactions.with_open(context, |_| ());
-        let planned =
-            context.transactions.with_loaded(|open| open.plan_round(now_ms, limits)).unwrap_or_default();
+        let planned = context.transactions.with_loaded(|open| plan(open, limits)).unwrap_or_default();
 
-        Round {
+        let round = Round {
             now_ms,
             limits,
             to_check: planned.to_check.into(),
@@ -134,7 +169,14 @@ impl Round {
             missed: HashSet::new(),
             stalled_batches: 0,
             turn,
-        }
+        };
+        superseded::end_resolved_here(context, &round.halves());
+        round
+    }
+
+    /// Returns the physical offsets of the half messages that the round is yet to check or to discard.
+    fn halves(&self) -> Vec<u64> {
+        self.to_check.iter().chain(&self.to_discard).copied().collect()
     }
 
     /// Sends the next batch of checks and returns whether more remain. Checks for busy producers are postponed for a
@@ -212,7 +254,7 @@ pub(super) fn send_check(
     if context.store.is_dropped(topic, physical) {
         // A commit would deliver nothing, and a check would show the message to the next owner of the topic's name. If
         // the rollback fails, the next round repeats it.
-        let _ = context.transactions.resolve(context, physical, Resolution::RollBack);
+        let _ = context.transactions.resolve(context, physical, Resolution::Orphaned);
         return None;
     }
 

@@ -3,17 +3,21 @@
 //! A check writes nothing to the log. A *round* checks every half message that is due, so a half message's check count
 //! is the number of rounds that reached its group since it became due.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use protocol::names::MAX_GROUP;
 use remoting::shares::{self, Exceeded, Shares};
 
+use super::copies::{Identity, Key};
 use super::proxied::ProxiedHalves;
 use crate::tables::share::{Holder, Share};
 
 /// Maximum number of topics whose sender is remembered. A sender is needed only until its half message is read.
 const MAX_SENDERS: usize = 65_536;
+
+/// Maximum number of copies that one op record lists. Further ones end before their next check.
+const MAX_COPIES: usize = 64;
 
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +30,8 @@ pub struct Half {
     pub due: i64,
     /// The producer group.
     pub group: Arc<str>,
+    /// Tells its copies from other transactions. `None` without a message id.
+    pub identity: Option<Identity>,
     /// Whose share of the limit it uses.
     pub holder: Holder,
     /// Rounds of this role generation that tried to check it, whether or not a producer was connected.
@@ -62,6 +68,15 @@ pub struct CheckLimits {
     pub max_age_ms: i64,
 }
 
+/// Selects the checks that a new master does not postpone to its first regular round.
+#[derive(Debug, Clone, Copy)]
+pub struct Overdue {
+    /// The end of the log when this broker became the master.
+    pub inherited_end: u64,
+    /// The time between two rounds.
+    pub interval_ms: i64,
+}
+
 /// Returns the time of the first round at or after `due`.
 pub fn next_check(due: i64, next_round: i64, interval_ms: i64) -> i64 {
     let rounds = (due - next_round).max(0).unsigned_abs().div_ceil(interval_ms.max(1).unsigned_abs());
@@ -83,6 +98,8 @@ pub struct Open {
     halves: BTreeMap<u64, Half>,
     /// Half messages whose resolution is being written, each with the end of the log when that began.
     resolving: BTreeMap<u64, (Half, u64)>,
+    /// The key and the physical offset of each half message, including those being resolved.
+    by_key: BTreeSet<(Key, u64)>,
     /// Times of each group's most recent rounds, up to the check limit.
     rounds: HashMap<Arc<str>, Vec<i64>>,
     /// The half messages of gRPC clients, including those being resolved.
@@ -132,21 +149,36 @@ impl Open {
     /// Adds an unresolved half message.
     pub fn insert(&mut self, physical: u64, half: Half) {
         self.shares.add(half.holder, half.weight());
+        self.by_key.extend(half.identity.map(|identity| (identity.key, physical)));
         self.halves.insert(physical, half);
     }
 
     /// Removes a half message that is already resolved.
     pub fn remove(&mut self, physical: u64) -> Option<Half> {
-        self.proxied.remove(physical);
-        self.halves.remove(&physical).inspect(|half| self.shares.remove(&half.holder, half.weight()))
+        self.halves.remove(&physical).inspect(|half| self.forget(physical, half))
     }
 
     /// Retains the half messages for which `is_open` returns true.
     pub fn retain(&mut self, is_open: impl Fn(&Half) -> bool) {
-        for (physical, half) in self.halves.extract_if(.., |_, half| !is_open(half)) {
-            self.proxied.remove(physical);
-            self.shares.remove(&half.holder, half.weight());
+        for (physical, half) in Vec::from_iter(self.halves.extract_if(.., |_, half| !is_open(half))) {
+            self.forget(physical, &half);
         }
+    }
+
+    /// Removes a resolved half message from the indexes and from its holder's share.
+    fn forget(&mut self, physical: u64, half: &Half) {
+        self.proxied.remove(physical);
+        half.identity.inspect(|identity| _ = self.by_key.remove(&(identity.key, physical)));
+        self.shares.remove(&half.holder, half.weight());
+    }
+
+    /// Returns the physical offsets of the unresolved half messages that a resolution of `resolved` ends.
+    pub fn copies_of(&self, resolved: &Identity) -> Vec<u64> {
+        let same_key = self.by_key.range((resolved.key, 0)..=(resolved.key, u64::MAX));
+        let is_covered = |physical: &u64| {
+            self.get(*physical).and_then(|half| half.identity).is_some_and(|copy| resolved.covers(&copy))
+        };
+        same_key.map(|(_, physical)| *physical).filter(is_covered).take(MAX_COPIES).collect()
     }
 
     /// Returns the oldest half message, with its physical offset.
@@ -219,9 +251,8 @@ impl Open {
 
     /// Removes a claimed half message once its resolution is in the log.
     pub fn finish_resolving(&mut self, physical: u64) {
-        self.proxied.remove(physical);
         if let Some((half, _)) = self.resolving.remove(&physical) {
-            self.shares.remove(&half.holder, half.weight());
+            self.forget(physical, &half);
         }
     }
 
@@ -249,6 +280,31 @@ impl Open {
             if should_discard { round.to_discard.push(*physical) } else { round.to_check.push(*physical) }
         }
         round
+    }
+
+    /// Plans the checks that a new master owes at once: for the connected producer groups that have an inherited half
+    /// message that is due, and have had no round within the interval. Such a round discards nothing.
+    pub fn plan_overdue(
+        &self,
+        now_ms: i64,
+        limits: CheckLimits,
+        overdue: Overdue,
+        is_connected: impl Fn(&str) -> bool,
+    ) -> RoundPlan {
+        let was_checked = |half: &Half| {
+            let last = self.rounds.get(&half.group).and_then(|times| times.last());
+            last.is_some_and(|last| now_ms - last < overdue.interval_ms)
+        };
+
+        // A round counts for all due half messages of a group, so it has to check them all.
+        let is_due = |half: &Half| half.due <= now_ms && count_checks(&self.rounds, half) < limits.max_checks;
+        let inherited = self.halves.range(..overdue.inherited_end).map(|(_, half)| half);
+        let mut groups: BTreeSet<&str> =
+            inherited.filter(|half| is_due(half) && !was_checked(half)).map(|half| &*half.group).collect();
+        groups.retain(|group| is_connected(group));
+
+        let to_check = self.halves.iter().filter(|(_, half)| is_due(half) && groups.contains(&*half.group));
+        RoundPlan { to_check: to_check.map(|(physical, _)| *physical).collect(), to_discard: Vec::new() }
     }
 
     /// Records a round for the groups that received their checks, and drops groups without open transactions.
@@ -282,6 +338,7 @@ mod tests {
             stored_at: 0,
             due,
             group: group.into(),
+            identity: None,
             holder: Holder::default(),
             attempts: 0,
             last_check: 0,
@@ -333,6 +390,19 @@ mod tests {
         assert_eq!(again.rounds(), open.rounds());
         assert_eq!(open.plan_round(62, LIMITS).to_check, [20]);
         assert_eq!(open.plan_round(1001, LIMITS).to_discard, [10, 20], "nothing stays for ever");
+    }
+
+    #[test]
+    fn a_new_master_checks_what_is_due_unless_its_predecessor_just_did() {
+        let mut open = Open::default();
+        open.insert(10, half(0, 6, "checked"));
+        open.insert(20, half(1, 6, "unchecked"));
+        open.insert(30, half(2, 6, "new"));
+        open.on_checked(["checked".into()].into_iter(), 10, LIMITS);
+
+        let overdue = Overdue { inherited_end: 30, interval_ms: 30 };
+        let plans = [5, 39, 40].map(|now_ms| open.plan_overdue(now_ms, LIMITS, overdue, |_| true));
+        assert_eq!(plans, [checking(&[]), checking(&[20]), checking(&[10, 20])]);
     }
 
     #[test]

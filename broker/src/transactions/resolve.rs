@@ -16,6 +16,7 @@ use protocol::requests::EndTransaction;
 use serde::{Deserialize, Serialize};
 use store::{Batch, RoleGeneration, Store};
 
+use super::copies::Identity;
 use super::half;
 use super::open::{CheckLimits, Half, Open};
 use crate::clock::{has_jumped, now_ms};
@@ -64,6 +65,10 @@ pub enum Resolution {
     RollBack,
     /// No producer resolved it. The message is moved to a system topic for administrators to inspect.
     Discard,
+    /// Another copy of the half message was resolved, so this one delivers nothing.
+    Superseded,
+    /// Its topic was deleted here. Unlike a rollback, that says nothing about its copies.
+    Orphaned,
 }
 
 /// State and counters of transactional messages.
@@ -183,7 +188,7 @@ impl Transactions {
         self.resolve(catalog, physical, resolution).map_err(ResponseError::failed)
     }
 
-    /// Writes a resolution, unless the half message already has one.
+    /// Writes a resolution, unless the half message already has one. A commit or rollback ends its open copies too.
     pub(super) fn resolve(
         &self,
         catalog: &Catalog,
@@ -191,39 +196,37 @@ impl Transactions {
         resolution: Resolution,
     ) -> io::Result<Option<AckCondition>> {
         let end = catalog.store.written();
-        let taken = self.halves.lock().as_mut().and_then(|h| {
-            let half = h.open.take(physical, end)?;
-            Some((h.generation, h.open.check_count(&half), half))
-        });
-        let Some((generation, checks, half)) = taken else { return Ok(None) };
+        let claim = self.halves.lock().as_mut().and_then(|halves| halves.claim(physical, resolution, end));
+        let Some(claim) = claim else { return Ok(None) };
 
-        let written = write(catalog, generation, physical, half.offset, checks, resolution);
+        let written = write(catalog, &claim, resolution);
         if written.is_ok() {
-            self.counter(resolution).fetch_add(1, Ordering::Relaxed);
+            self.counter(resolution).inspect(|counter| _ = counter.fetch_add(1, Ordering::Relaxed));
         }
 
         let mut halves = self.halves.lock();
-        let Some(halves) = halves.as_mut().filter(|halves| halves.generation == generation) else {
+        let Some(halves) = halves.as_mut().filter(|halves| halves.generation == claim.generation) else {
             return written.map(|w| w.ack_condition);
         };
         match written {
             Ok(Written { ack_condition, is_listed }) => {
-                halves.open.finish_resolving(physical);
-                halves.unlisted.extend((!is_listed).then_some(half.offset));
+                claim.physicals.iter().for_each(|physical| halves.open.finish_resolving(*physical));
+                halves.unlisted.extend(claim.offsets.iter().filter(|_| !is_listed));
                 Ok(ack_condition)
             }
             Err(e) => {
-                halves.open.put_back(physical);
+                claim.physicals.iter().for_each(|physical| halves.open.put_back(*physical));
                 Err(e)
             }
         }
     }
 
-    fn counter(&self, resolution: Resolution) -> &AtomicU64 {
+    fn counter(&self, resolution: Resolution) -> Option<&AtomicU64> {
         match resolution {
-            Resolution::Commit => &self.committed,
-            Resolution::RollBack => &self.rolled_back,
-            Resolution::Discard => &self.discarded,
+            Resolution::Commit => Some(&self.committed),
+            Resolution::RollBack | Resolution::Orphaned => Some(&self.rolled_back),
+            Resolution::Discard => Some(&self.discarded),
+            Resolution::Superseded => None,
         }
     }
 
@@ -306,7 +309,39 @@ fn begin(catalog: &Catalog, generation: RoleGeneration) -> io::Result<()> {
     })
 }
 
+/// The half messages that one resolution ends, taken out of the open ones while it is written.
+struct Claim {
+    generation: RoleGeneration,
+    /// The physical offset of the resolved half message, followed by those of its copies.
+    physicals: Vec<u64>,
+    /// Their queue offsets.
+    offsets: Vec<u64>,
+    /// How often the resolved half message was checked.
+    checks: usize,
+    /// Set if the resolution also applies to copies that are not here.
+    identity: Option<Identity>,
+}
+
 impl Halves {
+    /// Claims a half message and its copies for a resolution that is written at or after the physical offset `end`.
+    fn claim(&mut self, physical: u64, resolution: Resolution, end: u64) -> Option<Claim> {
+        let half = self.open.take(physical, end)?;
+        let is_producers = matches!(resolution, Resolution::Commit | Resolution::RollBack);
+        let mut claim = Claim {
+            generation: self.generation,
+            physicals: vec![physical],
+            offsets: vec![half.offset],
+            checks: self.open.check_count(&half),
+            identity: half.identity.filter(|_| is_producers),
+        };
+
+        for copy in claim.identity.map(|identity| self.open.copies_of(&identity)).unwrap_or_default() {
+            claim.offsets.extend(self.open.take(copy, end).map(|half| half.offset));
+            claim.physicals.push(copy);
+        }
+        Some(claim)
+    }
+
     fn recover(catalog: &Catalog, generation: RoleGeneration) -> io::Result<Halves> {
         let store = &catalog.store;
         if store.queue(HALF_TOPIC, 0).is_some_and(|queue| queue.next() > 0) {
@@ -363,8 +398,18 @@ impl Halves {
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
             let holder =
                 self.open.holder_of(properties::get(record.properties, names::REAL_TOPIC).unwrap_or(""));
-            let mut half =
-                Half { offset, stored_at, due, group, holder, attempts: 0, last_check: 0, corrected_ms: 0 };
+            let identity = Identity::of(record);
+            let mut half = Half {
+                offset,
+                stored_at,
+                due,
+                group,
+                identity,
+                holder,
+                attempts: 0,
+                last_check: 0,
+                corrected_ms: 0,
+            };
             half.correct_times(now_ms);
 
             self.open.insert(record.physical_offset as u64, half);
@@ -405,7 +450,7 @@ impl Halves {
     fn write_checkpoint(&mut self, catalog: &Catalog, now_ms: i64) -> io::Result<()> {
         if !self.unlisted.is_empty() {
             append::append_internal(catalog, self.generation, |batch| {
-                push_op_record(catalog, batch, &self.unlisted)
+                push_op_record(catalog, batch, &self.unlisted, None)
             })?;
             self.unlisted.clear();
         }
@@ -445,15 +490,10 @@ struct Written {
 }
 
 /// Appends the message that a resolution produces, if any, followed by its op record.
-fn write(
-    catalog: &Catalog,
-    generation: RoleGeneration,
-    physical: u64,
-    offset: u64,
-    checks: usize,
-    resolution: Resolution,
-) -> io::Result<Written> {
-    let mut batch = append::internal_batch(generation);
+fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result<Written> {
+    let physical = claim.physicals[0];
+    let checks = claim.checks;
+    let mut batch = append::internal_batch(claim.generation);
     let bytes = catalog.store.read_record(physical).map_err(io::Error::other)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
@@ -469,14 +509,14 @@ fn write(
     match resolution {
         // Nothing is delivered if the topic was deleted.
         Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
-        Resolution::RollBack => {}
+        Resolution::RollBack | Resolution::Superseded | Resolution::Orphaned => {}
         // A copy would count as a message of the next topic with that name.
         Resolution::Discard
             if pending::target(&record)
                 .is_some_and(|(topic, _)| catalog.store.is_dropped(topic, physical)) => {}
         Resolution::Discard => push_discarded(catalog, &mut batch, &record)?,
     }
-    push_op_record(catalog, &mut batch, &[offset])?;
+    push_op_record(catalog, &mut batch, &claim.offsets, claim.identity)?;
 
     let Appended { ack_condition, failure, .. } = append(catalog, &mut batch, Instant::now());
     let is_stored = |number: usize| batch.stored(number).is_some() || batch.queue(number).is_removed();
@@ -486,12 +526,19 @@ fn write(
     Ok(Written { ack_condition, is_listed: batch.stored(batch.len() - 1).is_some() })
 }
 
-/// Adds an op record in Java's format that lists these half messages as resolved.
-pub(super) fn push_op_record(replica: &Replica, batch: &mut Batch, offsets: &[u64]) -> io::Result<()> {
+/// Adds an op record in Java's format that lists these half messages as resolved. With an `identity`, copies that are not
+/// listed can find it.
+pub(super) fn push_op_record(
+    replica: &Replica,
+    batch: &mut Batch,
+    offsets: &[u64],
+    identity: Option<Identity>,
+) -> io::Result<()> {
     let queue = replica.system_queue(OP_HALF_TOPIC, 0);
     let body = half::encode_resolved(offsets);
     let mut tags = String::new();
     properties::push(&mut tags, names::TAGS, half::OP_TAG);
+    identity.inspect(|identity| identity.describe_resolution(&mut tags));
     let record =
         NewRecord { properties: &tags, ..replica.internal_record(OP_HALF_TOPIC, 0, body.as_bytes()) };
     append::push(batch, queue, &record);

@@ -50,7 +50,9 @@ pub fn import(replica: &Replica, position: &Position) -> io::Result<usize> {
     })?;
 
     obsolete.chunks(PER_RECORD).try_for_each(|offsets| {
-        append_internal(replica, store.role_generation(), |batch| push_op_record(replica, batch, offsets))
+        append_internal(replica, store.role_generation(), |batch| {
+            push_op_record(replica, batch, offsets, None)
+        })
     })?;
     checkpoint::write(
         replica,

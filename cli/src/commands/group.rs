@@ -203,7 +203,8 @@ fn no_group(group: &str) -> anyhow::Error {
 
 async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     let described = require_group(groups, group).await?;
-    let (members, unordered) = tokio::try_join!(groups.members(group), groups.unordered_topics(group))?;
+    let (members, warnings) = tokio::try_join!(groups.members(group), groups.warnings(group))?;
+    let unordered = &warnings.unordered_topics;
     warn_without_master(described.without_master.iter().map(String::as_str));
     // Reading the modes needs a permission on the cluster, which the rest of the output does not.
     let modes = groups.modes(group).await.unwrap_or_default();
@@ -218,6 +219,7 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 "unread": at.lag(), "waits_ms": age_ms(since), "client": assigned_consumer(at),
                 "mode": modes.get(&at.topic).map(|set| set.mode),
                 "warning": unordered.get(&at.topic).map(|topic| unordered_warning(group, topic)),
+                "topic_deleted_unread": warnings.deleted_unread.get(&at.topic).map_or(0, |count| count.messages),
             }))
         })?,
         Format::Text => {
@@ -245,7 +247,14 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
             let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
             output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
-            for topic in &unordered {
+            for (topic, count) in &warnings.deleted_unread {
+                output::line(&format!(
+                    "warning: retention has deleted {} unread messages of {topic}, the last ones {} ago",
+                    count.messages,
+                    format::time((now - count.last_time_ms).max(0))
+                ))?;
+            }
+            for topic in unordered {
                 output::line(&format!("warning: {}", unordered_warning(group, topic)))?;
             }
         }

@@ -75,7 +75,8 @@ fn lock(dir: &Path) -> anyhow::Result<Box<dyn Send + Sync>> {
     }
     // A missing store.json means the first format. Other I/O problems show up when the store is read.
     if let Ok(text) = std::fs::read(dir.join("store.json")) {
-        store::format::check(&text).with_context(|| format!("read {}", dir.display()))?;
+        store::format::check(&text, |name| manifest::features::find(name).is_some())
+            .with_context(|| format!("read {}", dir.display()))?;
     }
     RealDisk
         .lock(&dir.join("lock"))

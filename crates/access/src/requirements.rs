@@ -298,9 +298,12 @@ fn broker_requirements(
         // It returns payloads regardless of any `Deny`, so it needs the permission that could remove one.
         Code::MQTT_RETAINED => &[Some(Requirement::Cluster(update))],
         // Their bodies are binary, so they must not reach the JSON check below.
-        Code::MQTT_WRITE | Code::MQTT_READ | Code::MQTT_LEASE | Code::MQTT_FETCH | Code::MQTT_BACKLOG => {
-            &[Some(Requirement::Privilege(Privilege::Super))]
-        }
+        Code::MQTT_WRITE
+        | Code::MQTT_READ
+        | Code::MQTT_LEASE
+        | Code::MQTT_FETCH
+        | Code::MQTT_BACKLOG
+        | Code::STORE_DEAD_LETTERS => &[Some(Requirement::Privilege(Privilege::Super))],
         code if changes_users(code) => &[Some(Requirement::Cluster(update))],
         code => return body_requirements(code, frame.body, require),
     };

@@ -37,6 +37,11 @@ pub struct StoredUser {
 }
 
 impl StoredUser {
+    /// Returns whether the user has any quota.
+    pub fn has_quotas(&self) -> bool {
+        !self.quotas.is_empty()
+    }
+
     /// Creates a user from another broker's response.
     ///
     /// # Errors

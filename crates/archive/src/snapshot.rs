@@ -6,6 +6,7 @@ use access::StoredUser;
 use bytes::Bytes;
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::subscriptions::Subscription;
 use protocol::bodies::topic_config::TopicConfig;
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +41,10 @@ pub struct Retention {
     pub default_hours: u32,
     /// The topics with another retention. `u32::MAX` is forever.
     pub hours: BTreeMap<String, u32>,
+    /// Since when each consumer group reads a topic, and what retention has deleted unread, by `topic@group`. Only set in
+    /// a snapshot. It is not a field of [`Tables`], where earlier releases would reject it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub subscriptions: BTreeMap<String, Subscription>,
 }
 
 impl Retention {

@@ -59,6 +59,9 @@ pub struct AdminStatus {
     /// Whether its log has an MQTT journal, which makes its broker group the MQTT home group.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_mqtt_journal: bool,
+    /// The names of the features that its store uses and some releases lack.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -120,6 +120,12 @@ pub async fn send(
     })
 }
 
+/// Stores the records of a pull from a dead-letter queue, or of discarded transactions, on another broker group.
+pub async fn store_dead_letters(client: &Client, records: &[u8]) -> Result<(), RequestError> {
+    let call = Call { client, code: RequestCode::STORE_DEAD_LETTERS, timeout: crate::replica::TABLE_TIMEOUT };
+    call.send_checked(&NoFields, records).await.map(drop)
+}
+
 /// Pulls messages from a queue. With `PULL_SUSPEND` the broker may suspend the request for the time in the header, so
 /// `timeout` must be longer.
 ///

@@ -12,6 +12,7 @@ use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::stats::{OffsetWrapper, TopicOffset};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::subscriptions::DeletedUnread;
 use protocol::codes::ResponseCode;
 use protocol::names::{LITE_TOPIC, RETRY_PREFIX, SYSTEM_GROUPS};
 use protocol::requests::PullMessage;
@@ -29,6 +30,15 @@ pub mod rates;
 pub mod requests;
 pub mod reset;
 mod settings;
+
+/// What the brokers know to be wrong with a group's consumption.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct GroupWarnings {
+    /// The FIFO topics that it reads without keeping their order.
+    pub unordered_topics: BTreeSet<String>,
+    /// By topic, the messages that retention has deleted before the group consumed them.
+    pub deleted_unread: BTreeMap<String, DeletedUnread>,
+}
 
 /// Name prefix of the brokers' internal consumer groups.
 const SYSTEM_PREFIX: &str = "CID_RMQ_SYS_";
@@ -221,14 +231,20 @@ impl Groups {
         Ok(description)
     }
 
-    /// Returns the FIFO topics that a group reads without keeping their order. Java brokers report none.
-    pub async fn unordered_topics(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {
-        let (operation, mut topics) = (format!("query consumer group {group}"), BTreeSet::new());
+    /// Returns what the brokers know to be wrong with a group's consumption. Java brokers report nothing.
+    pub async fn warnings(&self, group: &str) -> Result<GroupWarnings, AdminError> {
+        let operation = format!("query consumer group {group}");
+        let mut warnings = GroupWarnings::default();
         for broker in broker_groups(&self.routes).await? {
             let call = |client| async move { requests::consume_stats(&client, group).await };
-            topics.extend(broker.call(self.routes.connections(), &operation, call).await?.unordered_topics);
+            let stats = broker.call(self.routes.connections(), &operation, call).await?;
+
+            warnings.unordered_topics.extend(stats.unordered_topics);
+            for (topic, deleted) in stats.deleted_unread {
+                warnings.deleted_unread.entry(topic).or_default().add(deleted);
+            }
         }
-        Ok(topics)
+        Ok(warnings)
     }
 
     /// Returns the store time of the oldest unconsumed message, or `None` if there is none or it cannot be read.

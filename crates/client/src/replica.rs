@@ -9,7 +9,9 @@ use protocol::bodies::assignment::MessageRequestModes;
 use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
+use protocol::bodies::resolved_transactions::HalfCopies;
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
+use protocol::bodies::subscriptions::{Subscription, SubscriptionCursor, SubscriptionPage};
 use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -151,6 +153,37 @@ pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, Request
 pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, RequestError> {
     let modes = body(&table_call(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await;
     Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, modes)?.unwrap_or_default())
+}
+
+/// Returns all subscriptions by `topic@group`. `None` if the broker does not store any.
+pub async fn subscriptions(client: &Client) -> Result<Option<BTreeMap<String, Subscription>>, RequestError> {
+    let mut all = BTreeMap::new();
+    let mut cursor = SubscriptionCursor::default();
+    loop {
+        let page = subscription_page(client, cursor).await;
+        let Some(page) = none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, page)? else { return Ok(None) };
+
+        all.extend(page.subscriptions);
+        if !page.has_more {
+            return Ok(Some(all));
+        }
+        cursor = page.next;
+    }
+}
+
+/// Returns the subscriptions that follow a cursor.
+pub async fn subscription_page(
+    client: &Client,
+    cursor: SubscriptionCursor,
+) -> Result<SubscriptionPage, RequestError> {
+    let call = new_call(client, RequestCode::GET_SUBSCRIPTIONS);
+    decode(&call, call.send_checked(&NoFields, &cursor.encode()).await?.body).await
+}
+
+/// Returns those of the half messages of which the broker has resolved a copy.
+pub async fn resolved_transactions(client: &Client, halves: &HalfCopies) -> Result<HalfCopies, RequestError> {
+    let call = new_call(client, RequestCode::GET_RESOLVED_TRANSACTIONS);
+    decode(&call, call.send_checked(&NoFields, &halves.encode()).await?.body).await
 }
 
 /// Returns all consumer offsets, by `topic@group`.

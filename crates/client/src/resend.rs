@@ -11,7 +11,8 @@ use crate::format::{times, utc};
 use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const SYSTEM_PROPERTIES: [&str; 59] = [
+const SYSTEM_PROPERTIES: [&str; 60] = [
+    names::MOVED_FROM,
     names::TAGS,
     names::KEYS,
     names::WAIT,
@@ -144,7 +145,12 @@ pub fn check(message: &ReceivedMessage, records: &[ReceivedMessage]) -> Result<(
 
 /// Returns the id for the resent copy of a dead letter. It must never change, or dead letters would be resent twice.
 pub fn copy_id(letter: &ReceivedMessage) -> String {
-    unique_key_of(&letter.offset_id(), letter.store_timestamp)
+    // The property stays on a message that fails again, and so can reach another group's dead letters.
+    let moved = letter.properties.iter().find(|(name, _)| name == names::MOVED_FROM);
+    match moved.and_then(|(_, value)| value.split_once(' ')).filter(|(topic, _)| *topic == letter.topic) {
+        Some((_, id)) => id.to_owned(),
+        None => unique_key_of(&letter.offset_id(), letter.store_timestamp),
+    }
 }
 
 /// Describes how a message reached its topic (delay, retry, transaction). Returns `None` for a plain send.

@@ -71,7 +71,7 @@ pub use security::{
 };
 pub use stateless::{Stateless, StatelessSpec};
 pub use status::ClusterStatus;
-pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenScaled};
+pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenFull, WhenScaled};
 
 /// The desired state of the cluster.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -50,7 +50,9 @@ pub mod versions;
 
 pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
-pub use members::{BrokerRole, Role, WRITE_STOP_MARGIN_PERCENT, broker, controller};
+pub use members::{
+    BrokerRole, Role, WRITE_STOP_MARGIN_PERCENT, broker, controller, deletes_unexpired, used_features,
+};
 pub use null_keys::{LAST_APPLIED, has_null};
 pub use parse::{
     API_VERSION, Bundle, KIND, dropped_keys, load, load_all, read, read_common_metadata, read_for_deletion,
@@ -60,6 +62,7 @@ pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,
 };
+pub use settings::features;
 pub use validate::listeners::has_secure_port;
 pub use validate::update::{check_change, check_edit, volume_conflict};
 pub use validate::{Times, Validated, validate};

@@ -3,13 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::{FlushMode, ReplicationMode};
+use settings::features::{self, Feature};
+
+use crate::cluster::{ClusterSpec, FlushMode, ReplicationMode, WhenFull};
 use crate::resolve::{Effective, EffectiveControllers};
 
 /// Expired segments are deleted immediately from this many percentage points below the forced cleanup threshold.
 const CLEANUP_MARGIN_PERCENT: u32 = 10;
 /// Writes are rejected from this many percentage points above the forced cleanup threshold.
 pub const WRITE_STOP_MARGIN_PERCENT: u32 = 5;
+
+/// The broker setting behind `brokers.storage.whenFull`.
+pub(crate) const CLEAN_FORCIBLY: &str = settings::broker::cleanFileForciblyEnable.name;
 
 /// The kind of server that a member is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,6 +102,10 @@ pub fn broker(
         ("slaveReadEnable", brokers.slave_read.to_string()),
     ];
     let mut config = brokers.config.clone();
+    // Only set if it differs from the default, so that brokers of earlier releases get the same settings as before.
+    if !brokers.deletes_unexpired {
+        config.insert(CLEAN_FORCIBLY.to_owned(), false.to_string());
+    }
     let from_mode = match role {
         Some(role) => {
             vec![("brokerRole", role.to_owned()), ("inSyncReplicas", brokers.required_acks.to_string())]
@@ -105,6 +114,21 @@ pub fn broker(
     };
     config.extend(from_fields.into_iter().chain(from_mode).map(|(key, value)| (key.to_owned(), value)));
     config
+}
+
+/// Returns whether brokers delete messages before they expire when their disks are nearly full.
+pub fn deletes_unexpired(spec: &ClusterSpec) -> bool {
+    let brokers = &spec.brokers;
+    let is_disabled =
+        brokers.config.get(CLEAN_FORCIBLY).is_some_and(|value| value.eq_ignore_ascii_case("false"));
+    brokers.storage.when_full != Some(WhenFull::RejectSends) && !is_disabled
+}
+
+/// Returns the features of the brokers' stores that follow from the manifest alone.
+pub fn used_features(spec: &ClusterSpec) -> Vec<Feature> {
+    let archive = (spec.archive.is_some() || spec.restore.is_some()).then_some(features::ARCHIVE);
+    let keep_unexpired = (!deletes_unexpired(spec)).then_some(features::KEEP_UNEXPIRED);
+    archive.into_iter().chain(keep_unexpired).collect()
 }
 
 /// Returns the controllers' election properties. All of them are live settings.

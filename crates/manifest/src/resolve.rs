@@ -84,6 +84,7 @@ pub struct EffectiveBrokers {
     #[serde(serialize_with = "duration_text")]
     pub file_reserved_time: Duration,
     pub disk_full_percent: u32,
+    pub deletes_unexpired: bool,
     pub auto_create_topics: bool,
     pub auto_create_consumer_groups: bool,
     pub config: BTreeMap<String, String>,
@@ -164,6 +165,7 @@ fn resolve_brokers(validated: &Validated) -> EffectiveBrokers {
         storage_size: storage.size.as_deref().and_then(parse_quantity),
         file_reserved_time: duration(&storage.file_reserved_time),
         disk_full_percent: storage.disk_full_percent.unsigned_abs(),
+        deletes_unexpired: crate::deletes_unexpired(&validated.cluster.spec),
         auto_create_topics: brokers.auto_create_topics,
         auto_create_consumer_groups: brokers.auto_create_consumer_groups,
         config: brokers.config.clone(),

@@ -17,12 +17,14 @@ use std::time::Duration;
 
 use kube::core::ObjectMeta;
 
+use crate::cluster::WhenFull;
 use crate::cluster::{
     Brokers, ClusterSpec, FlushMode, Replication, ReplicationMode, RocketMQCluster, Storage, StorageType,
 };
 use crate::config_keys::{
     BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_constraints, segment_size,
 };
+use crate::members::CLEAN_FORCIBLY;
 use crate::problem::{Problem, Problems};
 use crate::support::{only_on_kubernetes, reject_unsupported};
 use crate::units::{ByteSize, parse_duration, parse_quantity};
@@ -242,6 +244,12 @@ fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
             "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: data that is lost with the pod \
              need not be flushed",
         );
+    }
+    if let Some((when_full, value)) = brokers.storage.when_full.zip(brokers.config.get(CLEAN_FORCIBLY))
+        && value.eq_ignore_ascii_case("false") != (when_full == WhenFull::RejectSends)
+    {
+        let text = format!("contradicts spec.brokers.storage.whenFull, which is {when_full:?}; remove it");
+        problems.0.push(Problem::with_value(&format!("spec.brokers.config.{CLEAN_FORCIBLY}"), value, text));
     }
     let mut config_problems = check_config("spec.brokers.config", &brokers.config, &BROKER_KEYS);
     if config_problems.0.is_empty() {

@@ -1,10 +1,15 @@
 //! The format of Gantry's versions, and the upgrades and downgrades that a running cluster allows.
 
+use settings::features::Feature;
+
 /// The version of this build.
 pub const CURRENT: &str = env!("CARGO_PKG_VERSION");
 
 /// The allowed version steps, for error messages.
-pub const ALLOWED_JUMPS: &str = "one minor version up or down at a time, within one major version";
+pub const ALLOWED_JUMPS: &str = "one minor version up or down at a time, and 1.0 follows the last 0.x";
+
+/// The minor number of the last 0.x that this build knows. It and any later 0.x are neighbours of 1.0.
+const LAST_MINOR_BEFORE_1: u64 = 2;
 
 /// Returns whether the text is `major.minor.patch` without leading zeros, with optional `-pre.release` and `+build`.
 pub fn is_version(text: &str) -> bool {
@@ -29,11 +34,28 @@ pub fn is_version(text: &str) -> bool {
 /// unparsable version never blocks an update.
 pub fn can_jump(from: &str, to: &str) -> bool {
     match (numbers(from), numbers(to)) {
+        (Some([0, minor, _]), Some([1, 0, _])) | (Some([1, 0, _]), Some([0, minor, _])) => {
+            minor >= LAST_MINOR_BEFORE_1
+        }
         (Some([from_major, from_minor, _]), Some([to_major, to_minor, _])) => {
             from_major == to_major && from_minor.abs_diff(to_minor) <= 1
         }
         _ => true,
     }
+}
+
+/// Returns why brokers that use these features cannot be rolled back from one version to another, if they cannot.
+pub fn rollback_problem(from: &str, to: &str, used: impl IntoIterator<Item = Feature>) -> Option<String> {
+    let is_rollback = numbers(from).zip(numbers(to)).is_some_and(|(from, to)| to[..2] < from[..2]);
+    let lacking = used.into_iter().find(|feature| is_rollback && is_later(feature.since, to))?;
+
+    let Feature { name, harm, remedy, .. } = lacking;
+    let remedy = if remedy.is_empty() {
+        format!("keep {from}")
+    } else {
+        format!("keep {from}, or first {remedy}, and roll back when the brokers have applied that")
+    };
+    Some(format!("the brokers use the feature {name}, and {to} would {harm}; {remedy}"))
 }
 
 /// Returns whether `version` is later than `other`, ignoring `-pre.release` and `+build`.
@@ -64,10 +86,40 @@ mod tests {
             ("0.2.0", "0.1.3", true),
             ("0.1.0", "0.3.0", false),
             ("1.0.0", "0.1.0", false),
+            ("0.2.0", "1.0.0", true),
+            ("1.0.4", "0.2.1", true),
+            ("0.2.0", "1.1.0", false),
+            ("0.2.0", "2.0.0", false),
             ("odd", "0.1.0", true),
         ];
         for (from, to, allowed) in cases {
             assert_eq!(can_jump(from, to), allowed, "{from} {to}");
         }
+    }
+
+    #[test]
+    fn the_last_version_before_1_is_this_one() {
+        let [major, minor, _] = numbers(CURRENT).unwrap();
+        assert!(major > 0 || minor == LAST_MINOR_BEFORE_1, "set LAST_MINOR_BEFORE_1 to {minor}");
+    }
+
+    #[test]
+    fn a_rollback_needs_a_version_with_all_used_features() {
+        use settings::features::{KEEP_UNEXPIRED, MQTT_STATE};
+
+        let cases = [
+            ("0.2.0", "0.1.0", MQTT_STATE, false),
+            ("0.3.0", "0.2.0", MQTT_STATE, true),
+            ("0.3.0", "0.2.0", KEEP_UNEXPIRED, false),
+            ("0.2.1", "0.2.0", KEEP_UNEXPIRED, true),
+            ("0.1.0", "0.2.0", KEEP_UNEXPIRED, true),
+        ];
+        for (from, to, used, allowed) in cases {
+            assert_eq!(rollback_problem(from, to, [used]).is_none(), allowed, "{from} {to} {}", used.name);
+        }
+        assert_eq!(
+            rollback_problem("0.2.0", "0.1.0", [MQTT_STATE]).unwrap(),
+            "the brokers use the feature mqtt-state, and 0.1.0 would lose MQTT sessions and retained messages; keep 0.2.0"
+        );
     }
 }

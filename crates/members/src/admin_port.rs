@@ -204,6 +204,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         warnings: status.attention,
         archive,
         has_mqtt_journal: status.has_mqtt_journal,
+        features: status.features,
     }
 }
 

@@ -7,6 +7,7 @@ use client::broker::{self, TIMEOUT};
 use client::{Client, Connections, RequestError, groups, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
+use planner::observed::MQTT_SESSIONS;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
 use planner::observed::GroupState;
 use protocol::bodies::acl::subject;
@@ -17,6 +18,7 @@ use rand::distr::{Alphanumeric, SampleString};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+use crate::drain::mqtt::oldest_unread;
 use crate::drain::remaining::is_system_group;
 use crate::drain::{QueryError, open};
 use crate::{Group, Groups, is_mqtt_share, is_mqtt_topic, quotas};
@@ -111,6 +113,7 @@ impl Session {
             });
             input.masters.push(documents::Master { index: group.index, name, state: group.state, tables });
         }
+        add_mqtt_sessions(&masters, input).await;
         (Session { connections, target, masters }, documents::plan(input, now, &mut generate_password))
     }
 
@@ -215,7 +218,35 @@ async fn read(
     read.await.map_err(|error| error.to_string())
 }
 
+/// Adds persistent MQTT sessions to the backlogs of topics that lose queues, as a consumer group that has read only the
+/// queues whose last message it has passed. A backlog for which that fails becomes unknown.
+async fn add_mqtt_sessions(masters: &BTreeMap<u32, MasterState>, input: &mut PlanInput) {
+    let clients: Vec<Client> = masters.values().map(|master| master.client.clone()).collect();
+    for observed in &mut input.masters {
+        let (Some(master), Ok(tables)) = (masters.get(&observed.index), &mut observed.tables) else { continue };
+        if tables.backlogs.is_empty() {
+            continue;
+        }
+
+        if let Err(error) = master.add_mqtt_offsets(&clients, &mut tables.backlogs).await {
+            debug!(master = master.name, "cannot query the MQTT sessions: {error}");
+            tables.backlogs.clear();
+        }
+    }
+}
+
 impl MasterState {
+    async fn add_mqtt_offsets(&self, masters: &[Client], backlogs: &mut BTreeMap<String, Backlog>) -> Result<(), QueryError> {
+        let topics: Vec<&String> = backlogs.keys().collect();
+        let unread = oldest_unread((&self.name, &self.client), masters, &topics).await?;
+        for (topic, oldest_ms) in unread {
+            let queues = survey::queues(&self.client, &topic).await?.into_iter();
+            let passed = queues.filter(|(_, at)| at.last_update_timestamp < oldest_ms).map(|(id, at)| (id, at.max_offset));
+            backlogs.entry(topic).or_default().offsets.insert(MQTT_SESSIONS.to_owned(), passed.collect());
+        }
+        Ok(())
+    }
+
     async fn tables(&self, queries: &Queries) -> Result<Tables, RequestError> {
         let mut tables = Tables { backlogs: self.backlogs(queries).await?, ..Tables::default() };
         tables.topics = self.topics.iter().map(|(name, topic)| (name.clone(), wire::topic(topic))).collect();

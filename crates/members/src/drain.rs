@@ -1,6 +1,8 @@
 //! Queries brokers and name servers for the state of a draining group. `drain/remaining.rs` turns the result into
 //! message counts.
 
+mod broadcasts;
+pub(crate) mod dead_letters;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;
 
@@ -72,6 +74,7 @@ pub(crate) async fn inspect(
     let begin = replica::log_bounds(&master).await?.end;
     let mut snapshot = take_snapshot(master.clone(), others.clone()).await?;
     mqtt::add_readers(&mut snapshot, (&draining.master.name, &master), &others).await?;
+    broadcasts::add_offsets(&mut snapshot, &draining.master.name, &master).await?;
     let log_grew = replica::log_bounds(&master).await?.end != begin;
     Ok(Inspection { snapshot, log_grew })
 }
@@ -98,6 +101,11 @@ pub(crate) async fn take_snapshot(master: Client, others: Vec<Client>) -> Result
         snapshot.add_reader(topic, group);
     }
     snapshot.offsets = offsets.swap_remove(0);
+    // A consumer that ran only briefly has a start time but no offsets.
+    let subscriptions = replica::subscriptions(&master).await?.unwrap_or_default();
+    for (topic, group) in subscriptions.keys().filter_map(|key| key.split_once('@')) {
+        snapshot.add_reader(topic, group);
+    }
     let groups = snapshot.groups.clone();
     let pairs = groups.iter().flat_map(|group| all.iter().map(move |client| (group, client)));
     let connected = try_join_limited(pairs.map(|(group, client)| {

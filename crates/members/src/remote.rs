@@ -110,6 +110,7 @@ impl RemoteMembers {
             exclusive: ExclusiveMetadata {
                 topics: exclusive.topics.into_iter().map(|topic| topic.topic_name).collect(),
                 groups: exclusive.groups.into_iter().map(|group| group.group_name).collect(),
+                dead_letters: outstanding.dead_letters,
             },
             top_lags: outstanding.top_lags,
         })
@@ -209,10 +210,17 @@ impl Members for RemoteMembers {
         let (draining, what) = (draining.clone(), what.clone());
         async move {
             let copied = self.bounded(&draining.caller, COPY_TIMEOUT, async |connections| {
-                Ok(copying::copy_exclusive_metadata(&connections, &draining, &what).await?)
+                let entries = copying::copy_exclusive_metadata(&connections, &draining, &what).await?;
+                if what.dead_letters == 0 {
+                    return Ok(entries);
+                }
+                Ok(entries.saturating_add(drain::dead_letters::move_all(&connections, &draining).await?))
             });
             update_result(
-                format!("copy the metadata that only {} has to other groups", draining.master.name),
+                format!(
+                    "copy the metadata and dead letters that only {} has to other groups",
+                    draining.master.name
+                ),
                 copied.await,
             )
         }

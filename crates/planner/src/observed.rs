@@ -321,6 +321,8 @@ pub struct ObservedBroker {
     pub archive: Option<ObservedArchive>,
     /// Whether its log has MQTT state.
     pub has_mqtt_journal: bool,
+    /// The names of the [features](manifest::features) that its store uses. Builds before the list report none.
+    pub features: Vec<String>,
 }
 
 /// The status that a controller reports for itself and the broker groups.
@@ -440,6 +442,8 @@ pub struct ObservedDrain {
 pub struct ExclusiveMetadata {
     pub topics: Vec<String>,
     pub groups: Vec<String>,
+    /// The number of dead letters and discarded transactions.
+    pub dead_letters: u64,
 }
 
 /// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.

@@ -39,6 +39,21 @@ tests:
       value: 1
   - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
     eval_time: 40m
+- name: the first loss of unread messages alerts for an hour, and an old one does not
+  interval: 1m
+  input_series:
+  - series: gantry_broker_deleted_unread_timestamp_seconds{namespace="default",pod="orders-broker-0-0",group="billing",topic="Orders"}
+    values: _x69 4200+0x80
+  - series: gantry_broker_deleted_unread_timestamp_seconds{namespace="default",pod="orders-broker-0-0",group="old",topic="Orders"}
+    values: 0+0x150
+  promql_expr_test:
+  - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
+    eval_time: 72m
+    exp_samples:
+    - labels: ALERTS{alertname="GantryDeletedUnread",alertstate="firing",group="billing",namespace="default",rocketmq_cluster="orders",severity="critical",topic="Orders"}
+      value: 1
+  - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
+    eval_time: 135m
 - name: a group that fails on everything is told of, one that fails on some or on one message is not
   interval: 1m
   input_series:

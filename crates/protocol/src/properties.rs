@@ -53,6 +53,9 @@ pub mod names {
     pub const POP_HANDLE: &str = "POP_CK";
     pub const FIRST_POP_TIME: &str = "1ST_POP_TIME";
     pub const ORIGIN_GROUP: &str = "ORIGIN_GROUP";
+    /// A Gantry extension on a dead letter that was moved to another broker group: its topic, a space, and the id that
+    /// its resent copy had on the first one.
+    pub const MOVED_FROM: &str = "__MOVED_FROM";
     pub const PRIORITY: &str = "_SYS_MSG_PRIORITY_";
 }
 

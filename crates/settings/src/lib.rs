@@ -18,6 +18,7 @@
 
 mod binding;
 mod environment;
+pub mod features;
 mod keys;
 mod properties;
 mod reader;

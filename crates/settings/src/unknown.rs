@@ -42,7 +42,7 @@ const fn row(keys: &'static [&'static str], harmless: &'static str, instead: &'s
     Ineffective { keys, harmless, instead }
 }
 
-pub(crate) const INEFFECTIVE: [Ineffective; 14] = [
+pub(crate) const INEFFECTIVE: [Ineffective; 13] = [
     row(
         &["storePathCommitLog"],
         "",
@@ -56,11 +56,6 @@ pub(crate) const INEFFECTIVE: [Ineffective; 14] = [
     ),
     row(&["enableAutoInSyncReplicas"], "false", "a fixed master always waits for `inSyncReplicas` replicas"),
     row(&["enableSlaveActingMaster"], "false", "for failover, set `enableControllerMode`"),
-    row(
-        &["cleanFileForciblyEnable"],
-        "true",
-        "unexpired segments are deleted above `diskSpaceCleanForciblyRatio`",
-    ),
     row(&["rejectTransactionMessage"], "false", "transactional messages are always accepted"),
     row(&["fetchNamesrvAddrByAddressServer", "fetchNameSrvAddrByDnsLookup"], "false", "set `namesrvAddr`"),
     row(&["metricsExporterType"], "DISABLE", "set `healthPort`, which serves `/metrics`"),

@@ -1,6 +1,6 @@
 //! Decides which segments to delete; see "Retention" in docs/internals/protocol.md. Expired segments are deleted at the
 //! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too,
-//! except the last. Does no I/O.
+//! except the last, unless the policy forbids it. Does no I/O.
 
 /// When segments are deleted and when writes are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct RetentionPolicy {
     pub max_used_percent: u8,
     /// Disk usage at which any segment but the last is deleted, oldest first (`diskSpaceCleanForciblyRatio`).
     pub force_percent: u8,
+    /// Whether `force_percent` applies (`cleanFileForciblyEnable`). If not, the disk fills until writes are rejected.
+    pub deletes_unexpired: bool,
     /// Disk usage at which writes are rejected (`diskSpaceWarningLevelRatio`).
     pub reject_percent: u8,
 }
@@ -24,6 +26,7 @@ impl Default for RetentionPolicy {
             delete_hours: vec![4],
             max_used_percent: 75,
             force_percent: 85,
+            deletes_unexpired: true,
             reject_percent: 90,
         }
     }
@@ -85,7 +88,7 @@ pub fn decide_removal(
     policy: &RetentionPolicy,
 ) -> Vec<u64> {
     let hour = (now_ms.rem_euclid(86_400_000) / 3_600_000) as u8;
-    let forced = used_percent >= policy.force_percent && keep != Keep::Unexpired;
+    let forced = policy.deletes_unexpired && used_percent >= policy.force_percent && keep != Keep::Unexpired;
     let hold = match keep {
         Keep::From(begin) if !forced => hold.min(begin),
         _ => hold,
@@ -161,6 +164,9 @@ mod tests {
         let held = |hold, used| decide_removal(&sealed, hold, Keep::Nothing, day + 4 * HOUR, used, &policy);
         assert_eq!(held(1, 50), [0], "held segments do not expire");
         assert_eq!(held(0, 99), [] as [u64; 0], "held segments survive a full disk");
+        let rejecting = RetentionPolicy { deletes_unexpired: false, ..policy.clone() };
+        let full = decide_removal(&sealed, u64::MAX, Keep::Nothing, day, 99, &rejecting);
+        assert_eq!(full, [0, 1], "a full disk takes only what has expired");
         assert!(!rejects_writes(89, &policy));
         assert!(rejects_writes(90, &policy));
         assert_eq!([94, 95].map(|used| rejects_all_writes(used, &policy)), [false, true]);

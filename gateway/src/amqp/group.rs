@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::broker::Queue;
+use client::now_ms;
 use frontend::cluster::metadata::Topic;
 use frontend::cluster::server::Request;
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY, first_success};
@@ -180,8 +182,13 @@ impl<'a> Group<'a> {
             self.delete_at(broker).await?;
         }
         if let Some(start) = start {
+            let start = self.earlier_start(broker, topic, start).await?;
+            let started_ms = match start {
+                Start::End => record.start_ms.unwrap_or_else(now_ms),
+                Start::Since(start_ms) => start_ms,
+            };
             for queue in 0..queues_in(route, broker) {
-                self.set_missing_offset(broker, topic, queue, start).await?;
+                self.set_missing_offset(broker, Queue { topic, id: queue }, start, started_ms).await?;
             }
         }
         let kind = KINDS.iter().find(|known| known.1 == *kind).map_or("", |known| known.0);
@@ -190,6 +197,20 @@ impl<'a> Group<'a> {
             config.attributes.extend(record.start_ms.map(|ms| (START_ATTRIBUTE.to_owned(), ms.to_string())));
         };
         self.edit(broker, write).await
+    }
+
+    /// Returns the start time that a broker group has copied from another one, in place of `Start::End`. The subscription
+    /// then only seems new, because the broker groups with its record are down.
+    async fn earlier_start(&self, broker: &str, topic: &str, start: Start) -> Result<Start, ResponseError> {
+        let Start::End = start else { return Ok(start) };
+
+        let fields = Fields(&[("consumerGroup", self.name), ("topic", topic)]);
+        let request = self.request(RequestCode::START_POP_GROUP, &fields);
+        let response = self.gateway.cluster.attempt(broker, request, self.deadline).await?;
+        // Apache's brokers reject the request. A younger start time comes from the creation that is in progress.
+        let age_ms = response.field("age").and_then(|age| age.parse::<i64>().ok());
+        let age_ms = age_ms.filter(|age_ms| *age_ms > MAX_CLOCK_SKEW_MS);
+        Ok(age_ms.map_or(Start::End, |age_ms| Start::Since(now_ms().saturating_sub(age_ms).max(0))))
     }
 
     /// Returns the offset at which a subscription starts in a queue.
@@ -260,10 +281,11 @@ impl<'a> Group<'a> {
     async fn set_missing_offset(
         &self,
         broker: &str,
-        topic: &str,
-        queue: i32,
+        queue: Queue<'_>,
         start: Start,
+        started_ms: i64,
     ) -> Result<(), ResponseError> {
+        let Queue { topic, id: queue } = queue;
         let offset = self.offset(broker, topic, queue, start).await?.to_string();
         let fields = [
             ("consumerGroup", self.name),
@@ -271,6 +293,7 @@ impl<'a> Group<'a> {
             ("queueId", &queue.to_string()),
             ("setZeroIfNotFound", "false"),
             ("commitOffset", &offset),
+            ("startAge", &(now_ms() - started_ms).to_string()),
         ];
         let fields = Fields(&fields);
         let attempt = |code| self.gateway.cluster.attempt(broker, self.request(code, &fields), self.deadline);

@@ -1,4 +1,4 @@
-# operator UnsupportedVersionJump: spec.version: one minor version up or down at a time, within one major version
+# operator UnsupportedVersionJump: spec.version: one minor version up or down at a time
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: edit-jumps-over-a-version }

@@ -175,7 +175,11 @@ fn drain_copies_only_metadata_that_remaining_groups_lack() {
         ..draining(&cluster)
     };
     let only_here = || client.drain(&draining).known().expect("all answer").exclusive.clone();
-    let alone = ExclusiveMetadata { topics: vec!["Alone".to_owned()], groups: vec![READERS.to_owned()] };
+    let alone = ExclusiveMetadata {
+        dead_letters: 0,
+        topics: vec!["Alone".to_owned()],
+        groups: vec![READERS.to_owned()],
+    };
     assert_eq!(only_here(), alone);
     let hand_over = |what: &ExclusiveMetadata| {
         client.runtime.block_on(client.members.copy_exclusive_metadata(&draining, what))

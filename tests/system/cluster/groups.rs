@@ -88,7 +88,9 @@ fn check_fifo_group(fixture: &Fixture) {
         let copies = fixture.take(group, topic, 3);
         assert_eq!(Vec::from_iter(copies.iter().map(|copy| &copy.body)), ["1", "2", "3"]);
         for copy in &copies {
-            assert_eq!((system(copy).delivery_attempt(), system(copy).message_group()), (attempt, "account"));
+            // Only the first message of an orderly batch can have been tried.
+            let tried = if copy.body == "1" { attempt } else { 1 };
+            assert_eq!((system(copy).delivery_attempt(), system(copy).message_group()), (tried, "account"));
             if attempt == 1 { fixture.fail(group, copy) } else { fixture.dead_letter(group, copy) }
         }
     }

@@ -1,9 +1,12 @@
-//! A group of an older release is upgraded one process at a time, under load.
+//! A group of an older release is upgraded one process at a time, under load, and a group of this build is rolled back.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use protocol::codes::RequestCode;
+use protocol::requests::NoFields;
 use testkit::wait::until;
-use tests::group::Setup;
+use tests::connection::Connection;
+use tests::group::{Group, Setup};
 use tests::server::Server;
 
 use crate::failover::fault::switch_over;
@@ -23,7 +26,7 @@ fn a_group_of_an_older_release_is_upgraded_replica_by_replica() {
         until("a few segments", || (brokers[0].end() > 2 << 20).then_some(()));
         let order = if controllers_first { [&controllers, &brokers] } else { [&brokers, &controllers] };
         for server in order.into_iter().flatten() {
-            upgrade(&run, server);
+            change_release(&run, server, None);
         }
         for broker in brokers {
             let checksums = broker.store().join("checksums/00000000000000000000.log");
@@ -36,11 +39,60 @@ fn a_group_of_an_older_release_is_upgraded_replica_by_replica() {
     }
 }
 
-/// Upgrades one process, then makes each member the master once, so that replication is tested in both directions
-/// between the releases.
-fn upgrade(run: &Run, server: &Server) {
+#[test]
+#[ignore = "needs the gantry of the previous release in ROLL_BACK_TO; make chaos runs it"]
+fn a_group_is_rolled_back_to_the_previous_release_replica_by_replica_and_upgraded_again() {
+    let release = previous_release();
+    let run = Run::with_load(&Setup { controllers: 3, ..Setup::default() }, Load::LIGHT);
+    let first = run.group.broker(0);
+    until("a few segments", || first.end() > 2 << 20);
+    until("a start time", || {
+        first.store().join("config/subscriptions.jsonl").metadata().is_ok_and(|file| file.len() > 0)
+    });
+
+    for release in [Some(release.as_path()), None] {
+        for server in run.group.brokers().chain(&run.group.quorum.servers) {
+            change_release(&run, server, release);
+        }
+    }
+    run.verify();
+}
+
+#[test]
+#[ignore = "needs the gantry of the previous release in ROLL_BACK_TO; make chaos runs it"]
+fn the_previous_release_refuses_a_store_while_it_uses_a_later_feature() {
+    let group = Group::start(&Setup { config: &[("cleanFileForciblyEnable", "false")], ..Setup::single() });
+    let broker = group.broker(0);
+    let identity = || std::fs::read_to_string(broker.store().join("store.json")).unwrap();
+    until("the feature to be recorded", || identity().contains("keep-unexpired"));
+    assert!(broker.stop());
+
+    broker.set_release(Some(&previous_release()));
+    broker.start();
+    until("the store to be refused", || {
+        broker.log().contains("this store has format 2, this version knows up to 1")
+    });
+    broker.kill();
+
+    broker.set_release(None);
+    broker.start_and_wait();
+    let mut admin = Connection::connect(&broker.addr()).unwrap();
+    admin.call(RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"cleanFileForciblyEnable=true").unwrap();
+    assert!(broker.stop());
+
+    broker.set_release(Some(&previous_release()));
+    broker.start_and_wait();
+}
+
+fn previous_release() -> PathBuf {
+    PathBuf::from(std::env::var_os("ROLL_BACK_TO").expect("see tests/released/build"))
+}
+
+/// Restarts one process with another release, or with this build. Then makes each member the master once, so that
+/// replication is tested in both directions between the releases.
+fn change_release(run: &Run, server: &Server, release: Option<&Path>) {
     assert!(server.stop(), "{}", server.name);
-    server.set_release(None);
+    server.set_release(release);
     server.start();
     run.group.quorum.wait_healthy();
     for _ in run.group.brokers() {

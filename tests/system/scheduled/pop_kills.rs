@@ -1,5 +1,5 @@
-//! Kills the master while consumers pop. No message may be lost, and an acknowledged message may be redelivered only if
-//! the kill followed within 5 s.
+//! Kills the master while consumers pop. No message may be lost. With failover, no message is redelivered after its
+//! acknowledgement has succeeded. Without replication, that may happen only if the kill followed within 5 s.
 
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
@@ -34,6 +34,7 @@ fn popped_messages_survive_failovers() {
 
 fn kill_while_popping(options: &Options<'_>) {
     let cluster = Cluster::start("pop", options);
+    let is_replicated = options.replicas > 1;
     let (ledger, mut kills) = (Ledger::default(), Vec::new());
     let (stop_sending, stop_popping) = (AtomicBool::new(false), AtomicBool::new(false));
     // Every member forwards to the master.
@@ -45,10 +46,11 @@ fn kill_while_popping(options: &Options<'_>) {
         for member in members.iter().cycle().take(3) {
             scope.spawn(|| repeat(member, &stop_popping, |talk| ledger.consume(talk)));
         }
-        for kill in 0..size(1, 20) {
+        for kill in 0..if is_replicated { size(3, 50) } else { size(1, 20) } {
             ledger.wait_for_traffic();
             // Long enough that some acknowledgements are too old to be forgotten.
-            let pause = MAY_REPEAT_MS as usize + 1_000 + Random::nth(seed(), kill).below(1_000);
+            let least = if is_replicated { 1_000 } else { MAY_REPEAT_MS as usize + 1_000 };
+            let pause = least + Random::nth(seed(), kill).below(1_000);
             std::thread::sleep(Duration::from_millis(pause as u64));
             ledger.wait_for_traffic();
             let (master, before) = (until("a master", || cluster.routed_master(0)), now_ms());
@@ -71,7 +73,7 @@ fn kill_while_popping(options: &Options<'_>) {
             (0..options.replicas).find_map(in_flight).filter(|messages| *messages <= pinned as f64)
         });
     });
-    ledger.verify(&kills);
+    if is_replicated { ledger.verify_final(kills.len()) } else { ledger.verify(&kills) }
 }
 
 /// The delivery history of a message. All times are Unix milliseconds.
@@ -138,6 +140,22 @@ impl Ledger {
             self.acked.fetch_add(1, Relaxed);
         }
         Ok(())
+    }
+
+    /// Checks that no message was popped after a successful acknowledgement.
+    fn verify_final(&self, kills: usize) {
+        let histories = self.histories();
+        for (id, history) in histories.iter() {
+            let mut succeeded = history.acks.iter().filter(|(popped, ..)| *popped != i64::MAX);
+            assert!(
+                succeeded.all(|(_, _, answered)| history.last_pop <= *answered),
+                "{id} came again: {history:?}"
+            );
+        }
+        println!(
+            "{kills} failovers, {} messages, none missing, none repeated after its acknowledgement",
+            histories.len()
+        );
     }
 
     fn verify(&self, kills: &[(i64, i64)]) {

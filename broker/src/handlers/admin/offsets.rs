@@ -18,7 +18,9 @@ use protocol::requests::{
 use super::messages::MAX_BODY;
 use crate::archive::cold;
 use crate::broker::Broker;
+use crate::clock::blocking;
 use crate::connection::error::ResponseError;
+use crate::consumption::scan;
 use crate::handlers::queue_offset;
 use crate::lag::{self, Progress};
 use crate::tables::offsets::{Queues, key};
@@ -43,6 +45,13 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     let topics = list.or_else(one).unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
 
     let mut stats = ConsumeStats::default();
+    // A group has no offsets on the parent of its lite topics.
+    if let Some(parent) = broker.groups.get(&r.consumer_group).as_ref().and_then(|group| group.lite_parent())
+    {
+        let deleted = broker.offsets.subscriptions.deleted_unread(&r.consumer_group, parent);
+        stats.deleted_unread.extend(deleted.map(|deleted| (parent.to_owned(), deleted)));
+    }
+
     let mut listed = 0;
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
@@ -56,6 +65,12 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
         if broker.unordered.contains(broker, &r.consumer_group, &topic, Instant::now()) {
             stats.unordered_topics.push(topic.clone());
         }
+        if broker.store.begin() > 0 {
+            blocking(|| scan::count(broker, &r.consumer_group, &topic));
+        }
+        let deleted = broker.offsets.subscriptions.deleted_unread(&r.consumer_group, &topic);
+        stats.deleted_unread.extend(deleted.map(|deleted| (topic.clone(), deleted)));
+
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
         for (id, progress) in (0..).zip(&queues) {

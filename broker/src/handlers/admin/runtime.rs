@@ -6,7 +6,6 @@ use std::time::Instant;
 
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::RequestCode;
-use protocol::message;
 use protocol::names::SCHEDULE_TOPIC;
 
 use crate::broker::Broker;
@@ -158,11 +157,7 @@ fn put_storage(broker: &Broker, put: &mut impl FnMut(&str, String)) {
 
 /// Returns the store time of the log's first message, or -1 if there is none.
 pub(crate) fn earliest(broker: &Broker) -> i64 {
-    if broker.store.is_empty_log() {
-        return -1;
-    }
-    let first = broker.store.read_record(broker.store.begin()).ok();
-    first.and_then(|record| message::store_timestamp(&record)).unwrap_or(-1)
+    broker.store.first_store_time().unwrap_or(-1)
 }
 
 /// Formats the rates over 10 s, 1 min and 10 min.

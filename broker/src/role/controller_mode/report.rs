@@ -226,6 +226,9 @@ impl Reporter {
         let recorded = if lacks_segments && !is_unclean {
             blocking(|| store.mark_unclean())
         } else if is_unclean && !lacks_segments && !assignment.group.unclean.contains(&member) {
+            if target_role != TargetRole::Master {
+                self.broker.may_lack_tail.store(false, std::sync::atomic::Ordering::SeqCst);
+            }
             blocking(|| store.clear_unclean())
         } else {
             Ok(())

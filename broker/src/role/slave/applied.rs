@@ -11,7 +11,7 @@ pub struct Applied {
     /// Changes before this physical offset are already in the tables.
     synced_to: AtomicU64,
     /// Number of changes applied from the log, indexed by [`Table`].
-    changes: [AtomicU64; 4],
+    changes: [AtomicU64; 5],
     unknown_logged: AtomicBool,
     is_current: AtomicBool,
 }
@@ -25,6 +25,8 @@ pub enum Table {
     Groups,
     /// Consumer offsets.
     Offsets,
+    /// Start times and counts of deleted unread messages.
+    Subscriptions,
     /// Users and their ACLs.
     Users,
 }
@@ -57,10 +59,11 @@ impl Applied {
         match change {
             Change::PutTopic(_) => self.add(&[Table::Topics]),
             // Deleting a topic also deletes its offsets.
-            Change::DeleteTopic { .. } => self.add(&[Table::Topics, Table::Offsets]),
+            Change::DeleteTopic { .. } => self.add(&[Table::Topics, Table::Offsets, Table::Subscriptions]),
             Change::PutGroup(_) | Change::PutRequestMode(_) => self.add(&[Table::Groups]),
-            Change::DeleteGroup { .. } => self.add(&[Table::Groups, Table::Offsets]),
+            Change::DeleteGroup { .. } => self.add(&[Table::Groups, Table::Offsets, Table::Subscriptions]),
             Change::Offsets { .. } | Change::ResetOffsets { .. } => self.add(&[Table::Offsets]),
+            Change::Subscription { .. } => self.add(&[Table::Subscriptions]),
             Change::PutUser(_) | Change::DeleteUser { .. } => self.add(&[Table::Users]),
             Change::Lock(_) | Change::Unlock(_) | Change::Handover { .. } => {}
         }

@@ -78,10 +78,11 @@ pub(super) async fn sync_all(
         sync_topics(broker, link, client, gantry.map(|master| &master.dropped), absent).await?,
         sync_groups(broker, link, client, absent).await?,
         sync_offsets(broker, link, client, absent).await?,
+        sync_subscriptions(broker, link, client, gantry.map(|_| absent)).await?,
         sync_users(broker, link, client, absent).await?,
     ];
 
-    if synced == [SyncOutcome::Applied; 4] {
+    if synced == [SyncOutcome::Applied; 5] {
         link.applied.set_synced_to(end);
         link.applied.set_current(true);
         blocking(|| broker.repairs.on_tables_copied(broker))?;
@@ -101,6 +102,7 @@ pub(crate) async fn sync_damaged(
             "topics" => sync_topics(broker, link, client, Some(&BTreeMap::new()), absent).await?,
             "groups" | "request-modes" => sync_groups(broker, link, client, absent).await?,
             "offsets" => sync_offsets(broker, link, client, absent).await?,
+            "subscriptions" => sync_subscriptions(broker, link, client, Some(absent)).await?,
             "users" => sync_users(broker, link, client, absent).await?,
             _ => continue,
         };
@@ -196,6 +198,33 @@ async fn sync_groups(
             broker.groups.set_version(version);
             io::Result::Ok(SyncOutcome::Applied)
         })?);
+    }
+    Ok(SyncOutcome::Stale)
+}
+
+/// Syncs the subscriptions. `absent` is `None` for a Java master, which has none.
+async fn sync_subscriptions(
+    broker: &Broker,
+    link: &SlaveLink,
+    client: &Client,
+    absent: Option<MissingEntries>,
+) -> Result<SyncOutcome, SyncError> {
+    let Some(absent) = absent else { return Ok(SyncOutcome::Applied) };
+
+    let local = &broker.offsets.subscriptions;
+    for _ in 0..MAX_ATTEMPTS {
+        let before = link.applied.changes(Table::Subscriptions);
+        // A master of an earlier release has none either.
+        let Some(fetched) = replica::subscriptions(client).await? else { return Ok(SyncOutcome::Applied) };
+        if link.applied.changes(Table::Subscriptions) != before {
+            continue;
+        }
+
+        blocking(|| match absent {
+            MissingEntries::Remove => local.replace(fetched),
+            MissingEntries::Keep => fetched.into_iter().for_each(|(key, value)| local.put(&key, Some(value))),
+        });
+        return Ok(SyncOutcome::Applied);
     }
     Ok(SyncOutcome::Stale)
 }

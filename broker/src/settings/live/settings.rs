@@ -69,6 +69,7 @@ config_struct! {
         pub file_reserved_hours: u32 = key::fileReservedTime,
         pub disk_max_used: u8 = key::diskMaxUsedSpaceRatio,
         pub disk_force: u8 = key::diskSpaceCleanForciblyRatio,
+        pub deletes_unexpired: bool = key::cleanFileForciblyEnable,
         pub disk_reject: u8 = key::diskSpaceWarningLevelRatio,
         pub auto_create_topics: bool = key::autoCreateTopicEnable,
         pub auto_create_groups: bool = key::autoCreateSubscriptionGroup,
@@ -140,6 +141,7 @@ impl LiveSettings {
             delete_hours: delete_hours.to_vec(),
             max_used_percent: self.disk_max_used,
             force_percent: self.disk_force,
+            deletes_unexpired: self.deletes_unexpired,
             reject_percent: self.disk_reject,
         }
     }

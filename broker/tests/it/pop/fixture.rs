@@ -189,12 +189,13 @@ impl Fixture {
     }
 
     pub fn ack(&self, got: &Delivery) -> Result<(), ResponseCode> {
-        ack::ack(&self.broker.pop_context(), &got.request(), self.now).map_err(|error| error.code)
+        ack::ack(&self.broker.pop_context(), &got.request(), self.now).map(drop).map_err(|error| error.code)
     }
 
     fn changed_handle<'a>(&self, got: &'a Delivery, to: &ChangeInvisibleTime) -> Option<Handle<'a>> {
         let context = self.broker.pop_context();
-        let new = ack::change(&context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
+        let (new, _) =
+            ack::change(&context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
         Some(Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() })
     }
 

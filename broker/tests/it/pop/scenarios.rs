@@ -303,7 +303,7 @@ fn a_group_starts_once_and_not_before_its_last_deletion() {
     );
 
     let fixture = fixture.restart(None);
-    assert_eq!(age(&fixture, None), Some(i64::MAX));
+    assert_eq!(hours(&fixture, None), Some(1), "the start time is stored");
     fixture.broker.delete_group("G", DeleteOffsets::Yes).unwrap();
     assert_eq!([None, Some(HOUR_MS)].map(|ago_ms| hours(&fixture, ago_ms)), [None, Some(0)]);
 }

@@ -158,11 +158,12 @@ impl Runner {
         let wanted = brokers.storage_size?.0.saturating_mul(members);
         let free = self.data.free_bytes().filter(|free| *free < wanted)?;
         Some(format!(
-            "spec.brokers.storage.size requests {} in total, but only {:.1}Gi are free in {}; brokers delete old \
-             messages once disk usage reaches {}%",
+            "spec.brokers.storage.size requests {} in total, but only {:.1}Gi are free in {}; brokers {} \
+             once disk usage reaches {}%",
             ByteSize(wanted),
             free as f64 / (1_u64 << 30) as f64,
             self.data.path.display(),
+            if brokers.deletes_unexpired { "delete old messages" } else { "are about to reject sends" },
             brokers.disk_full_percent,
         ))
     }

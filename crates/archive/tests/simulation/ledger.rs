@@ -185,7 +185,7 @@ impl Catalog {
     }
 
     pub fn retention(&self) -> Retention {
-        Retention { default_hours: 1, hours: self.hours.clone() }
+        Retention { default_hours: 1, hours: self.hours.clone(), ..Retention::default() }
     }
 
     /// Returns the content of a snapshot with the consumer's offset.

@@ -8,6 +8,7 @@ use client::groups::{GroupDescription, Position, is_system_group};
 use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::subscriptions::DeletedUnread;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
@@ -107,6 +108,9 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         "queues": Vec::from_iter(described.queues.iter().map(|(at, since)| queue_json(at, *since, &members))),
         "consumers": Vec::from_iter(members.members.iter().map(member_json)),
         "rate": consumed, "failed_rate": failed, "failed_percent": failed_percent, "owner": owner,
+        "deleted_unread": Vec::from_iter(group.deleted_unread.iter().map(|(topic, count)| {
+            json!({ "topic": topic, "messages": count.messages, "last_ms": count.last_time_ms })
+        })),
     });
     let html = html! {
         .actions {
@@ -115,6 +119,7 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         }
         .stack {
             @for cause in &causes { (notice(if cause.is_severe { Tone::Bad } else { Tone::Warn }, cause.message.clone(), cause.action.clone())) }
+            @for (topic, count) in &group.deleted_unread { (deleted_unread_notice(topic, *count, now_ms())) }
             @for broker in &described.without_master {
                 (notice(Tone::Warn, t!("{broker} has no master", "{broker} 没有主节点"), t!("Its offsets were read from a slave.", "其消费位点读取自从节点。")))
             }
@@ -142,6 +147,23 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         }
     };
     Ok(Page::live(Text::verbatim(name), json, html))
+}
+
+/// Renders a loss of messages. It stays on the page, but is red only for a day.
+fn deleted_unread_notice(topic: &str, count: DeletedUnread, now_ms: i64) -> Markup {
+    let DeletedUnread { messages, last_time_ms } = count;
+    let hours = (now_ms - last_time_ms).max(0) / 3_600_000;
+    notice(
+        if hours < 24 { Tone::Bad } else { Tone::Warn },
+        t!(
+            "Retention has deleted {messages} unread messages of {topic}",
+            "{topic} 有 {messages} 条未消费的消息已被清理"
+        ),
+        t!(
+            "The last ones were deleted {hours} h ago. The lag does not include them.",
+            "最近一次清理发生在 {hours} 小时前。堆积量不包含这些消息。"
+        ),
+    )
 }
 
 /// Renders the percentage of failed attempts, or a dash if there were no attempts.

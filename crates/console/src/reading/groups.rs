@@ -10,6 +10,7 @@ use client::groups::{GroupDescription, Groups, is_system_group};
 use client::replica;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
+use protocol::bodies::subscriptions::DeletedUnread;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
@@ -57,6 +58,8 @@ impl GroupSummary {
 
 pub struct Group {
     pub described: GroupDescription,
+    /// By topic, the messages that retention has deleted before the group consumed them.
+    pub deleted_unread: BTreeMap<String, DeletedUnread>,
     pub lag: i64,
     pub lag_history: Vec<Point>,
 }
@@ -106,10 +109,12 @@ impl Reader {
     pub async fn group(&self, name: &str) -> Result<Rc<Group>> {
         self.check_group(name).await?;
         self.cached("group", name, VALUE_TTL, async {
-            let described = Groups::new(self.routes.clone()).describe(name).await?;
+            let groups = Groups::new(self.routes.clone());
+            let (described, warnings) = tokio::try_join!(groups.describe(name), groups.warnings(name))?;
             let lag = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
             Ok(Group {
                 described,
+                deleted_unread: warnings.deleted_unread,
                 lag,
                 lag_history: self.record(Series::Lag(name.to_owned()), Some(lag as f64)),
             })

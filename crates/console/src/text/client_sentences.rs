@@ -151,8 +151,8 @@ const SENTENCES: &[(&str, &str)] = &[
         "其消费者没有订阅主题 {topic}；请启动一个订阅该主题的消费者",
     ),
     (
-        "it is offline, and its offsets do not show which retry topic it reads; start a consumer first",
-        "它不在线，且无法根据消费位点判断其重试主题；请先启动一个消费者",
+        "it is offline, and its offsets do not show that it reads retries; start a consumer first",
+        "它不在线，且无法根据消费位点判断其是否读取重试消息；请先启动一个消费者",
     ),
     ("topic {topic} is not readable on {group}", "主题 {topic} 在 {group} 上不可读"),
     ("{group} is read-only", "{group} 为只读"),

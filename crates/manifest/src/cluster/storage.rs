@@ -43,10 +43,21 @@ pub struct Storage {
     /// How long messages are retained, a duration of whole hours, at least 1h. Default: `72h`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub file_reserved_time: String,
-    /// The disk usage in percent, 50 to 94, above which old messages are deleted early; writes stop 5 points higher.
-    /// Default: 85. Live.
+    /// The disk usage in percent, 50 to 94, above which `whenFull` applies; writes stop 5 points higher. Default: 85.
+    /// Live.
     #[schemars(range(min = 50, max = 94))]
     pub disk_full_percent: i32,
+    /// What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not;
+    /// `RejectSends` keeps them, and rejects sends until there is space. Default: `DeleteOldest`. Live.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_full: Option<WhenFull>,
+}
+
+/// What a broker does when its disk is nearly full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum WhenFull {
+    DeleteOldest,
+    RejectSends,
 }
 
 /// A separate volume for the commit log.
@@ -107,6 +118,7 @@ impl Default for Storage {
             on_lost_volume: LostVolume::default(),
             file_reserved_time: "72h".to_owned(),
             disk_full_percent: 85,
+            when_full: None,
         }
     }
 }

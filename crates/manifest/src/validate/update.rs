@@ -6,10 +6,11 @@ use serde_json::Value;
 use crate::crd;
 use crate::crd::cel::{Rule, Transition, rules, volume_rules};
 use crate::defaults::filled;
+use crate::members::used_features;
 use crate::problem::{Problem, Problems};
 use crate::units::parse_quantity;
 use crate::validate::Validated;
-use crate::versions::{ALLOWED_JUMPS, can_jump};
+use crate::versions::{ALLOWED_JUMPS, can_jump, rollback_problem};
 
 /// Checks that a cluster that runs as `before`, with matching volumes, may be updated to `after`.
 ///
@@ -17,7 +18,8 @@ use crate::versions::{ALLOWED_JUMPS, can_jump};
 /// Every field whose change is rejected, with the previous value to restore.
 pub fn check_change(before: &Validated, after: &Validated) -> Result<(), Problems> {
     let rules = rules().into_iter().chain(volume_rules());
-    check_specs(&spec(before), &spec(after), rules)
+    check_specs(&spec(before), &spec(after), rules)?;
+    check_rollback(before, after)
 }
 
 /// Checks an update without the volume rules, as the API server does. The caller compares with the real volumes.
@@ -93,6 +95,18 @@ fn rejected_change(message: &str, path: &str, old: Option<&Value>, new: Option<&
         Some(new) => Problem::with_value(path, new, was),
         None => Problem::plain(path, was),
     }
+}
+
+/// Rejects a rollback to a version that lacks a feature which either manifest asks for. Brokers must have stopped using a
+/// feature before they are rolled back.
+fn check_rollback(before: &Validated, after: &Validated) -> Result<(), Problems> {
+    let before = &before.cluster().spec;
+    let after = &after.cluster().spec;
+    let Some((from, to)) = before.version.as_deref().zip(after.version.as_deref()) else { return Ok(()) };
+
+    let used = used_features(before).into_iter().chain(used_features(after));
+    let Some(problem) = rollback_problem(from, to, used) else { return Ok(()) };
+    Err(Problems(vec![Problem::with_value("spec.version", to, format!("cannot follow {from}: {problem}"))]))
 }
 
 fn version_jump(before: &Value, after: &Value) -> Option<Problem> {
@@ -189,8 +203,8 @@ mod tests {
                 json!({ "version": "0.1.0" }),
                 json!({ "version": "0.3.0" }),
                 vec![
-                    "spec.version: \"0.3.0\": cannot follow 0.1.0: one minor version up or down at a time, within one \
-                     major version; set it to one that is near",
+                    "spec.version: \"0.3.0\": cannot follow 0.1.0: one minor version up or down at a time, and 1.0 \
+                     follows the last 0.x; set it to one that is near",
                 ],
             ),
             (

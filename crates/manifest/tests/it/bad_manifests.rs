@@ -448,7 +448,7 @@ fn invalid_broker_settings_are_rejected() {
         (
             brokers(r#"config: { nothing: "4096" }"#),
             &[
-                r#"spec.brokers.config.nothing: "4096": unknown key; allowed are accessMessageInMemoryMaxRatio, archiveCacheBytes, archiveFetches, channelExpiredTimeout, defaultMessageRequestMode, defaultTopicQueueNums, deleteWhen, drainTimeoutMillis, enableApacheMetrics, enablePropertyFilter, enableRetryTopicV2, flushConsumerOffsetInterval, flushPrewriteBytes, frameTimeoutMillis, haHousekeepingInterval, haSendHeartbeatInterval, haTransferBatchSize, keepRetryTopicV1, liteSubscriptionCheckTimeoutMills, longPollingEnable, mappedFileSizeCommitLog, maxAttributeBytes, maxBufferedBytes, maxClientStateBytes, maxConnections, maxConsumerGroups, maxConsumerLagSeries, maxConsumerOffsets, maxHaConnections, maxLiteSubscriptionCount, maxLmqConsumeQueueNum, maxMessageSize, maxParkedPulls, maxPopInflightMessages, maxPopPollingSize, maxRelayed, maxTopics, maxTotalQueues, maxTransferBytesOnMessageInMemory, maxTransferCountOnMessageInMemory, maxUnansweredBytes, maxUnansweredSends, maxUnflushedBytes, messageDelayLevel, offsetReplicationInterval, openFilesReserve, pageCacheKeepBytes, popInflightMessageThreshold, popPollingSize, proxyProtocolFrom, recallMessageEnable, regionId, registerNameServerPeriod, scrubBytesPerSecond, serverChannelMaxIdleTimeSeconds, slaveTimeout, startWithoutRepair, syncFlushTimeout, tailCacheBytes, timerEntriesInMemory, timerMaxDelaySec, timerMaxPendingRatio, timerWheelEnable, traceTopicEnable, transactionCheckInterval, transactionCheckMax, transactionCheckRate, transactionTimeOut, writeGraceMillis, writeTimeoutMillis"#,
+                r#"spec.brokers.config.nothing: "4096": unknown key; allowed are accessMessageInMemoryMaxRatio, archiveCacheBytes, archiveFetches, channelExpiredTimeout, cleanFileForciblyEnable, defaultMessageRequestMode, defaultTopicQueueNums, deleteWhen, drainTimeoutMillis, enableApacheMetrics, enablePropertyFilter, enableRetryTopicV2, flushConsumerOffsetInterval, flushPrewriteBytes, frameTimeoutMillis, haHousekeepingInterval, haSendHeartbeatInterval, haTransferBatchSize, keepRetryTopicV1, liteSubscriptionCheckTimeoutMills, longPollingEnable, mappedFileSizeCommitLog, maxAttributeBytes, maxBufferedBytes, maxClientStateBytes, maxConnections, maxConsumerGroups, maxConsumerLagSeries, maxConsumerOffsets, maxHaConnections, maxLiteSubscriptionCount, maxLmqConsumeQueueNum, maxMessageSize, maxParkedPulls, maxPopInflightMessages, maxPopPollingSize, maxRelayed, maxTopics, maxTotalQueues, maxTransferBytesOnMessageInMemory, maxTransferCountOnMessageInMemory, maxUnansweredBytes, maxUnansweredSends, maxUnflushedBytes, messageDelayLevel, offsetReplicationInterval, openFilesReserve, pageCacheKeepBytes, popInflightMessageThreshold, popPollingSize, proxyProtocolFrom, recallMessageEnable, regionId, registerNameServerPeriod, scrubBytesPerSecond, serverChannelMaxIdleTimeSeconds, slaveTimeout, startWithoutRepair, syncFlushTimeout, tailCacheBytes, timerEntriesInMemory, timerMaxDelaySec, timerMaxPendingRatio, timerWheelEnable, traceTopicEnable, transactionCheckInterval, transactionCheckMax, transactionCheckRate, transactionTimeOut, writeGraceMillis, writeTimeoutMillis"#,
             ],
         ),
         (
@@ -669,6 +669,10 @@ fn invalid_storage_settings_are_rejected() {
             &[
                 r#"spec.brokers.storage.fileReservedTime: "3d": must be a duration of whole numbers with ms, s, m or h, such as 500ms, 90s or 1h30m"#,
             ],
+        ),
+        (
+            storage(r#"size: 1Gi, whenFull: RejectSends }, config: { cleanFileForciblyEnable: "true""#),
+            &[r#"spec.brokers.config.cleanFileForciblyEnable: "true": contradicts spec.brokers.storage.whenFull, which is RejectSends; remove it"#],
         ),
         (
             storage("size: 1Gi, diskFullPercent: 95"),

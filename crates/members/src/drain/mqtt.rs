@@ -46,7 +46,8 @@ pub(super) async fn add_readers(
         }
     }
     let unread = try_join_limited(positions.iter().map(|(topic, from)| unread(master, topic, *from))).await?;
-    for ((topic, from), remaining) in positions.into_iter().zip(unread).filter(|(_, unread)| *unread > 0) {
+    let counts = unread.iter().map(|records| each_record(records, "").count() as u64);
+    for ((topic, from), remaining) in positions.into_iter().zip(counts).filter(|(_, unread)| *unread > 0) {
         let consumed = match from {
             ReadFrom::Offset { offset } => offset.cast_signed(),
             ReadFrom::Time { ms } => ms,
@@ -57,8 +58,27 @@ pub(super) async fn add_readers(
     Ok(())
 }
 
-/// Returns a lower bound of the number of a topic's messages from a position on. It is 0 only if there is none.
-async fn unread(master: &Client, topic: &str, mut from: ReadFrom) -> Result<u64, QueryError> {
+/// Returns, for each of `topics`, the store time of the oldest message on the broker group `name` that a persistent session
+/// has yet to read. The home group is among `masters`.
+pub(crate) async fn oldest_unread(
+    (name, master): (&str, &Client),
+    masters: &[Client],
+    topics: &[&String],
+) -> Result<Vec<(String, i64)>, QueryError> {
+    let mut oldest = Vec::new();
+    for (topic, from) in try_join_limited(masters.iter().map(|home| mqtt::backlog(home, name))).await?.concat() {
+        if topics.contains(&&topic) {
+            let records = unread(master, &topic, from).await?;
+            // A message that cannot be decoded counts as the oldest.
+            let first_ms = each_record(&records, "").next().map(|first| first.map_or(0, |first| first.store_timestamp));
+            oldest.extend(first_ms.map(|first_ms| (topic, first_ms)));
+        }
+    }
+    Ok(oldest)
+}
+
+/// Returns the first of a topic's records from a position on. It is empty only if there is none.
+async fn unread(master: &Client, topic: &str, mut from: ReadFrom) -> Result<Vec<u8>, QueryError> {
     loop {
         let read =
             Read { list: rand::random(), known_topics: 0, topics: vec![topic.to_owned()], from, wait_ms: 0 };
@@ -67,9 +87,9 @@ async fn unread(master: &Client, topic: &str, mut from: ReadFrom) -> Result<u64,
             ReadResult::Records { from: begin, next, records } if records.is_empty() && next > begin => {
                 from = ReadFrom::Offset { offset: next };
             }
-            ReadResult::Records { records, .. } => return Ok(each_record(&records, "").count() as u64),
+            ReadResult::Records { records, .. } => return Ok(records.to_vec()),
             // Like a consumer offset past the end of its queue.
-            ReadResult::Truncated => return Ok(0),
+            ReadResult::Truncated => return Ok(Vec::new()),
             ReadResult::UnknownList => return Err(QueryError::TopicListRejected),
         }
     }

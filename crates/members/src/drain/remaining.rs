@@ -6,20 +6,18 @@
 //! | If the group | its messages are |
 //! |---|---|
 //! | is connected anywhere and subscribes to the topic, or to no topic | `remaining`: they will be read |
-//! | is connected in broadcast mode | not counted: only the clients know their offsets |
-//! | has an offset on the topic on any broker, or the topic is its retry topic | `idle`: no consumer is reading them |
+//! | is connected in broadcast mode | not counted, unless its consumers report their offsets |
+//! | has an offset on the topic on any broker or a start time, or the topic is its retry topic | `idle`: no consumer is reading them |
 //!
-//! Counting starts at the group's offset, or at the start of the queue if it has none. Brokers treat a group that is
-//! new to a queue in the same way, unless the start of the queue is deleted or old. In that case the consumer decides,
-//! and one that starts at the end commits this offset with its first pull. So a group without an offset is assumed to
-//! have read nothing.
+//! Counting starts at the group's offset. A group without one is assumed to have read nothing of the queue.
 //!
 //! | Topic | Counted |
 //! |---|---|
 //! | any topic not listed below, including the broker's own | as above |
 //! | a POP retry topic | for its group, like the original topic; an in-flight message holds the offset back |
 //! | a parent of lite topics | for a group that is bound to it: the unacknowledged messages in all its lite topics |
-//! | `%DLQ%group` | only for connected groups, because dead letters are not expected to be consumed |
+//! | `%DLQ%group` | for connected groups; also as `dead_letters`, until they are moved to another broker group |
+//! | discarded transactions | as `dead_letters` |
 //! | delay levels, timers | messages that are not delivered yet |
 //! | half messages | those that are neither committed nor rolled back |
 //! | `rmq_sys_*`, except Gantry's own | everything, because the readers are unknown |
@@ -32,6 +30,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use planner::observed::MQTT_SESSIONS;
 use protocol::names::{self, HALF_READER};
 use protocol::pop;
+
+use crate::drain::dead_letters::MOVER;
 
 const SYSTEM_GROUP_PREFIX: &str = "CID_RMQ_SYS_";
 const SYSTEM_TOPIC_PREFIX: &str = "rmq_sys_";
@@ -88,6 +88,8 @@ pub(crate) struct Outstanding {
     /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
     pub(crate) top_lags: Vec<String>,
+    /// Dead letters and discarded transactions that are not moved yet.
+    pub(crate) dead_letters: u64,
 }
 
 /// A consumer group with unread messages but no running consumer.
@@ -138,6 +140,7 @@ pub(crate) fn is_retry(topic: &str) -> bool {
 pub(crate) enum Kind {
     Consumable,
     DeadLetters,
+    Discarded,
     Delayed,
     Timers,
     Half,
@@ -145,11 +148,19 @@ pub(crate) enum Kind {
     Internal,
 }
 
+impl Kind {
+    /// Returns whether an administrator can still send the topic's messages to their consumers.
+    pub(crate) fn waits_for_administrator(self) -> bool {
+        matches!(self, Kind::DeadLetters | Kind::Discarded)
+    }
+}
+
 pub(crate) fn kind(topic: &str) -> Kind {
     match topic {
         names::SCHEDULE_TOPIC => Kind::Delayed,
         names::TIMER_TOPIC => Kind::Timers,
         names::HALF_TOPIC => Kind::Half,
+        names::CHECK_MAX_TIME_TOPIC => Kind::Discarded,
         _ if topic.starts_with(names::DLQ_PREFIX) => Kind::DeadLetters,
         _ if names::NOT_SENDABLE.contains(&topic) => Kind::Internal,
         _ if topic.starts_with(SYSTEM_TOPIC_PREFIX) => Kind::UnknownSystem,
@@ -168,7 +179,7 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
             Kind::Timers => snapshot.pending_timers,
             Kind::Half => lag(topic, |queue| snapshot.offsets(name, HALF_READER)?.get(&queue).copied()),
             Kind::UnknownSystem => lag(topic, |_| None),
-            Kind::Internal => 0,
+            Kind::Discarded | Kind::Internal => 0,
             Kind::Consumable | Kind::DeadLetters => {
                 count_readers(snapshot, name, topic, &mut outstanding, &mut lags);
                 0
@@ -177,6 +188,10 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         if own > 0 {
             outstanding.remaining = outstanding.remaining.saturating_add(own);
             lags.push((own, format!("{name}: {own}")));
+        }
+        if kind(name).waits_for_administrator() {
+            let unmoved = lag(topic, |queue| snapshot.offsets(name, MOVER)?.get(&queue).copied());
+            outstanding.dead_letters = outstanding.dead_letters.saturating_add(unmoved);
         }
         if topic.ordered && outstanding.remaining > before {
             outstanding.unread_ordered.push(name.clone());
@@ -420,6 +435,14 @@ mod tests {
             let counts = outstanding(&found);
             let idle_sum: u64 = counts.idle.values().map(|idle| idle.remaining).sum();
             assert_eq!((counts.remaining, idle_sum), (remaining, idle), "{name}");
+        }
+    }
+
+    #[test]
+    fn dead_letters_and_discarded_transactions_count_until_they_are_moved() {
+        for topic in ["%DLQ%g", names::CHECK_MAX_TIME_TOPIC] {
+            let unmoved = |group| outstanding(&snapshot(topic, &[(1, 5)], group, &[(0, 3)])).dead_letters;
+            assert_eq!(["g", MOVER].map(unmoved), [4, 2], "{topic}");
         }
     }
 

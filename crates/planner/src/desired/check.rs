@@ -1,7 +1,8 @@
 //! Manifest checks that need the observed state. `manifest::validate` does the static checks.
 
 use manifest::cluster::StorageType;
-use manifest::versions::{ALLOWED_JUMPS, can_jump};
+use manifest::features;
+use manifest::versions::{ALLOWED_JUMPS, can_jump, rollback_problem};
 
 use crate::desired::Desired;
 use crate::desired::topology::VolumeTemplate;
@@ -17,6 +18,7 @@ use crate::step::Waiting;
 /// left unchanged.
 pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
     let mut problems = Vec::from_iter(version_jump(desired));
+    problems.extend(rollback_without_feature(desired, members));
     let invalid = desired.validated.problems_on_kubernetes().iter();
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
     problems.extend(unknown_groups(desired, members));
@@ -35,6 +37,26 @@ fn version_jump(desired: &Desired) -> Option<Waiting> {
         "spec.version: \"{to}\" cannot follow {from}, which runs: {ALLOWED_JUMPS}; set it to one that is near"
     );
     (!can_jump(from, to)).then(|| Waiting::blocked("UnsupportedVersionJump", text))
+}
+
+/// Rejects a rollback to a version that lacks a feature which the manifest asks for, or which a broker's store uses.
+fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let from = desired.observed.cluster.status.version.as_ref()?;
+    let to = &desired.effective.version;
+
+    let mut used = manifest::used_features(desired.spec());
+    for (_, broker) in members.groups.keys().flat_map(|index| desired.responses_of(*index)) {
+        used.extend(broker.features.iter().filter_map(|name| features::find(name)));
+        // Builds without the list report these two by themselves.
+        used.extend(broker.archive.is_some().then_some(features::ARCHIVE));
+        used.extend(broker.has_mqtt_journal.then_some(features::MQTT_STATE));
+    }
+
+    let problem = rollback_problem(from, to, used)?;
+    Some(Waiting::blocked(
+        "UnsupportedVersionJump",
+        format!("spec.version: \"{to}\" cannot follow {from}: {problem}"),
+    ))
 }
 
 fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {

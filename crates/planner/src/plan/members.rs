@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use manifest::BrokerRole;
-use manifest::cluster::TopicInheritance;
 use manifest::cluster::status::GroupState;
+use manifest::cluster::{IdleGroups, TopicInheritance};
 use serde_json::json;
 
 use super::ensure;
@@ -14,7 +14,7 @@ use crate::labels::ROLE;
 use crate::names::format_groups;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::members::{ObservedGroup, ObservedMembers, child};
-use crate::observed::{ExclusiveMetadata, Observation, ObservedFailover};
+use crate::observed::{Observation, ObservedFailover};
 use crate::plan::outcome::Outcome;
 use crate::resources::live_config;
 use crate::step::{Action, FAILOVER_EVENT, Step, Waiting};
@@ -105,22 +105,32 @@ fn recent_failover<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observed
 
 /// Copies the topics and subscription groups that only a draining group has to the other groups. This happens
 /// immediately, because producers cannot send to such a topic until then. An ordered topic is copied only after it is
-/// drained, so that new messages are not read before old ones.
+/// drained, so that new messages are not read before old ones. Dead letters move last, because they are listed twice
+/// from then until the group is gone.
 pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) {
     for from in outcome.records.in_state(GroupState::Draining) {
         let Some(Observation::Known(found)) = desired.observed.drains.get(&from) else { continue };
-        let ExclusiveMetadata { mut topics, groups } = found.exclusive.clone();
-        topics.retain(|topic| !found.unread_ordered.contains(topic));
-        let count = topics.len() + groups.len();
+        let mut what = found.exclusive.clone();
+        what.topics.retain(|topic| !found.unread_ordered.contains(topic));
+        let waits_for_idle =
+            !found.idle.is_empty() && desired.spec().brokers.scale_in.idle_groups == IdleGroups::Block;
+        if found.remaining > 0 || waits_for_idle {
+            what.dead_letters = 0;
+        }
 
-        if count > 0 {
-            let reason = format!(
+        let reason = match (what.topics.len() + what.groups.len(), what.dead_letters) {
+            (0, 0) => continue,
+            (0, count) => {
+                format!(
+                    "{count} dead letters and discarded transactions of broker group {from} are moved to another"
+                )
+            }
+            (count, _) => format!(
                 "{count} topics and subscription groups that only broker group {from} has are created on \
                  the others"
-            );
-            let action = Action::CopyExclusiveMetadata { from, what: ExclusiveMetadata { topics, groups } };
-            outcome.steps.push(Step::non_disruptive(action, reason));
-        }
+            ),
+        };
+        outcome.steps.push(Step::non_disruptive(Action::CopyExclusiveMetadata { from, what }, reason));
     }
 }
 

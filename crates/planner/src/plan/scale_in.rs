@@ -98,6 +98,15 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         return drain.until_timeout("Draining", "Draining", &text, remedy);
     }
 
+    if exclusive.dead_letters > 0 {
+        let text = format!(
+            "{} dead letters and discarded transactions are on no broker group that stays",
+            exclusive.dead_letters
+        );
+        let remedy = "the operator's log says why they cannot be moved; upgrade the brokers, or resend them and delete their topic";
+        return drain.until_timeout("Draining", "Draining", &text, remedy);
+    }
+
     let passed = elapsed(since, drain.now);
     if passed < drain.min_time {
         let left = (drain.min_time - passed).as_secs() + 1;

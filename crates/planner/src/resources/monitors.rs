@@ -139,7 +139,11 @@ fn store_alerts(desired: &Desired, of_brokers: impl Fn(&str) -> String) -> [Aler
             after: "0s",
             // At this limit each disk check frees a little space, so the usage oscillates.
             expression: format!("max_over_time({}[15m]) >= {full}", of_brokers("disk_used_percent")),
-            summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire",
+            summary: if desired.effective.brokers.deletes_unexpired {
+                "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+            } else {
+                "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
+            },
         },
         Alert {
             name: "GantrySlaveOutOfSync",
@@ -157,7 +161,7 @@ fn store_alerts(desired: &Desired, of_brokers: impl Fn(&str) -> String) -> [Aler
 }
 
 /// Returns the alerts about messages that consumers do not process, or get late.
-fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 5] {
+fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 6] {
     let in_5m = |metric: &str| format!("sum by (group) (increase({}[5m]))", of_brokers(metric));
     let failed = in_5m("failed_messages_total");
     let consumed = in_5m("consumed_messages_total");
@@ -176,6 +180,18 @@ fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 5] {
                 of_brokers("followers")
             ),
             summary: "consumers of {{ $labels.group }} moved messages to the dead-letter queue; see gantry dead-letters show {{ $labels.group }}",
+        },
+        Alert {
+            name: "GantryDeletedUnread",
+            reason: "DeletedUnread",
+            severity: "critical",
+            after: "0s",
+            // A series appears with its first loss, so the growth of the count would miss that one.
+            expression: format!(
+                "time() - max by (group, topic) (last_over_time({}[5m])) < 3600",
+                of_brokers("deleted_unread_timestamp_seconds")
+            ),
+            summary: "retention has deleted messages of {{ $labels.topic }} that {{ $labels.group }} had not consumed; see gantry group describe {{ $labels.group }}",
         },
         Alert {
             name: "GantryConsumerLag",

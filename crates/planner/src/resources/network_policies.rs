@@ -1,4 +1,4 @@
-//! The NetworkPolicies. They admit clients according to the listeners' peers, brokers to their own group, the operator
+//! The NetworkPolicies. They admit clients according to the listeners' peers, brokers to each other, the operator
 //! to admin ports, and everyone to health ports.
 
 use manifest::cluster::{Stateless, StatelessSpec};
@@ -68,7 +68,9 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     let clients = if anyone {
         Vec::new()
     } else {
-        peers(&given, &with_stateless(desired, vec![own_group.clone(), operator(desired)]))
+        // Masters of different groups exchange start times and the resolutions of transactions.
+        let all_brokers = json!({ "podSelector": { "matchLabels": desired.selector(Part::Brokers) } });
+        peers(&given, &with_stateless(desired, vec![all_brokers, operator(desired)]))
     };
 
     let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();

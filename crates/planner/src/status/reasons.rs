@@ -213,11 +213,12 @@ impl Reason {
 }
 
 /// Reasons that appear outside conditions, and where.
-const ELSEWHERE: [(&str, &str); 19] = [
+const ELSEWHERE: [(&str, &str); 20] = [
     ("ConsumerLag", "the alert `GantryConsumerLag`"),
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, a broker's status message"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
+    ("DeletedUnread", "the alert `GantryDeletedUnread`, `gantry status`, a broker's status message"),
     ("Failover", "events"),
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
     ("GatewayFull", "the alert `GantryGatewayFull`"),
@@ -409,6 +410,14 @@ pub const MANUAL: &[Reason] = &[
         "If the broker cannot write to its disk, its log has a line `delayed messages are late` with the cause. \
          Otherwise, more messages are due than the broker can write. Most often these are retries of a consumer group \
          that fails on every message; check with `gantry group describe GROUP`.",
+    ),
+    entry(
+        "DeletedUnread",
+        "Retention has deleted messages before a consumer group consumed them. They expired, or the disk was nearly \
+         full. The consumer group continues after them, so its lag does not show the loss.",
+        "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or \
+         [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and \
+         consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used.",
     ),
     entry(
         "Deleting",
@@ -904,8 +913,10 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "UnsupportedVersionJump",
-        "The manifest requests a version that is too far from the running one.",
-        "Change one minor version at a time. The message names both versions.",
+        "The manifest requests a version that is too far from the running one, or an earlier version that lacks a \
+         feature which the brokers use.",
+        "Change one minor version at a time. For a rollback, the message names the feature and how to stop using it; \
+         see [roll back](operate/upgrade.md#roll-back).",
     ),
     entry(
         "Upgrading",

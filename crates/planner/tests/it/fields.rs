@@ -96,6 +96,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.storage.onLostVolume", json!("Replace"), Nothing),
         ("brokers.storage.fileReservedTime", json!("48h"), Live),
         ("brokers.storage.diskFullPercent", json!(80), Live),
+        ("brokers.storage.whenFull", json!("RejectSends"), Live),
         ("brokers.topicInheritance", json!("None"), Nothing),
         ("brokers.autoCreateTopics", json!(true), Live),
         ("brokers.autoCreateConsumerGroups", json!(false), Live),

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
+use super::subscriptions::DeletedUnread;
 use crate::json::object_keys;
 
 /// The response to GET_CONSUME_STATS.
@@ -13,6 +14,9 @@ use crate::json::object_keys;
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumeStats {
     pub consume_tps: f64,
+    /// Gantry extension: by topic, the messages that retention has deleted before the group consumed them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub deleted_unread: BTreeMap<String, DeletedUnread>,
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, OffsetWrapper>,
     /// Gantry extension: the FIFO topics that the group reads without keeping their order.

@@ -132,7 +132,7 @@ table! {
     archiveFetches: Number(1..=1024) = 32, Restart;
     /// Backlog, in percent of the machine's memory, above which a consumer counts as far behind; see `slaveReadEnable`.
     /// Slaves use 10 less, so that consumers do not alternate between replicas.
-    accessMessageInMemoryMaxRatio: Number(10..=90) = 40, Restart;
+    accessMessageInMemoryMaxRatio: Number(0..=90) = 40, Restart;
     /// Whether consumers may filter messages with SQL92 expressions. It has no cost for other consumers. Java's default
     /// is `false`.
     enablePropertyFilter: Flag = true, Restart;

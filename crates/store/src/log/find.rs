@@ -19,8 +19,40 @@ impl Store {
         times: RangeInclusive<i64>,
         max: usize,
     ) -> Result<Vec<Vec<u8>>, ReadError> {
+        self.find_in_segments(0, topic, key, times, max)
+    }
+
+    /// Like [`Store::find_by_key`], but searches only the segments from the one that has the physical offset `from`.
+    pub fn find_recent_by_key(
+        &self,
+        topic: &str,
+        key: &str,
+        from: u64,
+        max: usize,
+    ) -> Result<Vec<Vec<u8>>, ReadError> {
+        let first_base = self.keys.read().range(..=from).next_back().map_or(0, |(base, _)| *base);
+        self.find_in_segments(first_base, topic, key, i64::MIN..=i64::MAX, max)
+    }
+
+    /// Returns the store time of the first record of the log, if it can be read. May block on disk I/O.
+    pub fn first_store_time(&self) -> Option<i64> {
+        if self.is_empty_log() {
+            return None;
+        }
+        message::store_timestamp(&self.read_record(self.begin()).ok()?)
+    }
+
+    fn find_in_segments(
+        &self,
+        first_base: u64,
+        topic: &str,
+        key: &str,
+        times: RangeInclusive<i64>,
+        max: usize,
+    ) -> Result<Vec<Vec<u8>>, ReadError> {
         let hash = keys::hash(topic, key);
-        let all: Vec<(u64, Keys)> = self.keys.read().iter().rev().map(|(b, k)| (*b, k.clone())).collect();
+        let all: Vec<(u64, Keys)> =
+            self.keys.read().range(first_base..).rev().map(|(b, k)| (*b, k.clone())).collect();
 
         let mut found = Vec::new();
         for (base, keys) in all {

@@ -31,6 +31,7 @@ fn config(dir: &std::path::Path) -> StoreConfig {
             delete_hours: (0..24).collect(),
             max_used_percent: 101,
             force_percent: 101,
+            deletes_unexpired: true,
             reject_percent: 101,
         },
         ..StoreConfig::new(dir)

@@ -123,7 +123,7 @@ impl Fake {
 
     pub fn set_retention(&self, default_hours: u32, hours: &[(&str, u32)]) {
         let hours = hours.iter().map(|(topic, hours)| (topic.to_string(), *hours)).collect();
-        self.local.lock().retention = Retention { default_hours, hours };
+        self.local.lock().retention = Retention { default_hours, hours, ..Retention::default() };
     }
 
     /// Advances the clocks of the master and of the storage.

@@ -1,0 +1,12 @@
+//! Keeps a consumer group from passing a message that it has not received, whatever protocol it uses.
+//!
+//! - [`start_time`]: where a group starts in a queue without an offset; [`exchange`]: copies start times from the other
+//!   broker groups
+//! - [`retries`]: moves retries to the retry topic that the group's consumers read
+//! - [`deleted_unread`]: counts what retention deletes before a group has consumed it; [`scan`]: does so for all groups
+
+pub mod deleted_unread;
+pub mod exchange;
+pub mod retries;
+pub mod scan;
+pub mod start_time;

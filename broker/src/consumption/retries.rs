@@ -1,0 +1,275 @@
+//! Moves unread retries to the retry topic that a group's consumers read. Consumers that pull read `%RETRY%GROUP`, and
+//! those that pop read one retry topic per topic, so a change of SDK would otherwise strand the pending retries.
+//!
+//! | The group | Its retries move |
+//! |---|---|
+//! | has a consumer that subscribes to `%RETRY%GROUP` | there, from the topics that it subscribes to and does not pop |
+//! | has none, and pops a topic | from there to the POP retry topics |
+//!
+//! The source's offset advances only when the copies are durable, so a crash can repeat a retry but not lose it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::message::{NewRecord, Record};
+use protocol::names::{MAX_RETRY_TOPIC, retry_topic};
+use protocol::pop::Source;
+use protocol::properties::{self, MAX_PROPERTIES, names};
+use store::{Batch, Queue, RoleGeneration};
+use tokio::time::sleep;
+use tracing::{debug, info};
+
+use super::deleted_unread;
+use crate::archive::cold;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::connection::error::{ResponseError, append_error};
+use crate::pop::pop_message::read;
+use crate::pop::state::safe_offset;
+use crate::pop::{retry_owner, revive};
+use crate::reads::cursor::count_fitting;
+use crate::schedule::{pending, retry};
+use crate::tables::topics::{dlq_topic_config, read_write_topic, retry_topic_config};
+use crate::writes::append;
+use crate::writes::copy::copy_to;
+
+/// Time between two looks at the groups, while there is nothing to move.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// How often the task looks whether its copies are durable.
+const DURABILITY_POLL: Duration = Duration::from_millis(20);
+/// Maximum number of messages that are moved per queue and round.
+const MAX_MESSAGES: usize = 256;
+/// Maximum bytes that are moved per queue and round, unless one message is larger.
+const MAX_BYTES: usize = 1 << 20;
+
+/// The kind of consumer that gets the copies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reader {
+    Pull,
+    Pop,
+}
+
+/// Retries that were copied from one queue.
+pub struct Moved {
+    group: String,
+    queue: Arc<Queue>,
+    /// The group's offset in the queue before and after the move.
+    from: Option<i64>,
+    to: u64,
+}
+
+/// Moves retries until it is cancelled.
+pub async fn run(broker: &Broker, generation: RoleGeneration) {
+    loop {
+        // Nothing may be appended during a switchover.
+        let mut moved = Vec::new();
+        if broker.failover.as_ref().is_none_or(|failover| failover.enter()) {
+            moved = blocking(|| copy_all(broker, generation));
+            broker.failover.iter().for_each(|failover| failover.leave());
+        }
+        if moved.is_empty() {
+            sleep(INTERVAL).await;
+            continue;
+        }
+
+        let end = broker.store.written();
+        broker.store.request_flush(end);
+        while safe_offset(broker) < end {
+            sleep(DURABILITY_POLL).await;
+        }
+        if broker.is_master_in(generation) {
+            moved.iter().for_each(|moved| moved.commit(broker));
+        }
+    }
+}
+
+/// Copies the next unread retries of every group that does not read their topic. Blocks on disk I/O.
+pub fn copy_all(broker: &Broker, generation: RoleGeneration) -> Vec<Moved> {
+    let mut sources = BTreeSet::new();
+    let reads_pull_retries =
+        |group: &str| broker.clients.subscription(group, &retry_topic(group)).flatten().is_some();
+
+    for (group, topic) in broker.clients.push_subscriptions() {
+        let names = Source::RETRIES.map(|source| source.topic(&topic, &group));
+        // A remoting consumer in POP mode reads both kinds.
+        if names.iter().any(|name| broker.topics.get(name).is_some())
+            && reads_pull_retries(&group)
+            && broker.pop.is_abandoned(&topic, &group)
+        {
+            sources.extend(names.map(|name| (group.clone(), name, Reader::Pull)));
+        }
+    }
+    for (group, topic) in broker.pop.subscriptions() {
+        if broker.pop.has_consumers(&topic, &group) && !reads_pull_retries(&group) {
+            let name = retry_topic(&group);
+            sources.insert((group, name, Reader::Pop));
+        }
+    }
+
+    let mut moved = Vec::new();
+    for (group, source, reader) in sources {
+        let mover = Mover { broker, generation, group: &group, reader };
+        for queue in broker.store.queues_of(&source) {
+            match mover.copy_queue(queue) {
+                Ok(copied) => moved.extend(copied),
+                Err(error) => debug!(group, source, "retries not moved yet: {}", error.remark),
+            }
+        }
+    }
+    moved
+}
+
+impl Moved {
+    /// Advances the group's offset, unless a consumer or an administrator has changed it meanwhile.
+    pub fn commit(&self, broker: &Broker) {
+        let Moved { group, queue, from, to } = self;
+        if !queue.is_removed() && broker.offsets.get(group, &queue.topic, queue.id as i32) == *from {
+            broker.offsets.set(group, &queue.topic, queue.id as i32, *to as i64);
+        }
+    }
+}
+
+struct Mover<'a> {
+    broker: &'a Broker,
+    generation: RoleGeneration,
+    group: &'a str,
+    reader: Reader,
+}
+
+impl Mover<'_> {
+    /// Copies the next unread retries of a queue. Returns `None` if it has none.
+    fn copy_queue(&self, queue: Arc<Queue>) -> Result<Option<Moved>, ResponseError> {
+        let Mover { broker, group, .. } = *self;
+        let from = broker.offsets.get(group, &queue.topic, queue.id as i32);
+        let popped = broker.pop.positions(broker, &queue.topic, group).get(&queue.id).map(|at| at.committed);
+        let first = popped.unwrap_or(from.unwrap_or(0).max(0) as u64);
+        let (min, max) = queue.bounds();
+        if first >= max {
+            return Ok(None);
+        }
+
+        let mut bytes = Vec::new();
+        let archived = if first < min { cold::records(broker, &queue, first, min)? } else { None };
+        let (records, to) = match archived {
+            Some(archived) => {
+                deleted_unread::on_skipped(broker, group, &queue, first..archived.offsets.start);
+                let limits = cold::Limits { messages: MAX_MESSAGES, bytes: MAX_BYTES };
+                let to = cold::select(&archived, |_| true, limits, &mut bytes).1;
+                (cold::decode_all(&bytes).collect(), to)
+            }
+            None if first < min => {
+                deleted_unread::on_skipped(broker, group, &queue, first..min);
+                (Vec::new(), min)
+            }
+            None => {
+                let mut entries = Vec::new();
+                let count = MAX_MESSAGES.min((max - first) as usize);
+                queue.entries(first, count, true, &mut entries).map_err(ResponseError::failed)?;
+                entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
+
+                let records = read(broker, &entries, &mut bytes)?;
+                let Some((last, _)) = records.last() else { return Ok(None) };
+                let to = last.queue_offset as u64 + 1;
+                (records, to)
+            }
+        };
+
+        self.append(&queue, records.iter().map(|(record, _)| record))?;
+        Ok(Some(Moved { group: group.to_owned(), queue, from, to }))
+    }
+
+    fn append<'r>(
+        &self,
+        source: &Queue,
+        records: impl Iterator<Item = &'r Record<'r>>,
+    ) -> Result<(), ResponseError> {
+        let Mover { broker, group, .. } = *self;
+        let mut batch = Batch::default();
+        batch.set_role_generation(self.generation);
+
+        let mut topics = BTreeSet::new();
+        for record in records.filter(|record| self.is_own(record)) {
+            let topic = retry::original_topic(record, group);
+            let (target, properties) = self.target(record, topic)?;
+            let queue = broker.store.queue_or_create(&target, 0).ok_or_else(|| append_error(None))?;
+            let copy = NewRecord {
+                store_host: broker.address(),
+                properties: &properties,
+                ..copy_to(record, &target, 0)
+            };
+            append::push(&mut batch, queue, &copy);
+            topics.insert(topic);
+        }
+        if batch.is_empty() {
+            return Ok(());
+        }
+
+        let appended = append::append(broker, &mut batch, Instant::now());
+        if appended.stored < batch.len() {
+            return Err(append_error(appended.failure.as_ref()));
+        }
+
+        info!(
+            group,
+            source = &*source.topic,
+            messages = appended.stored,
+            "retries moved to the topic that the consumers read"
+        );
+        // Suspended pops do not watch a retry topic that was created after them.
+        topics.into_iter().for_each(|topic| broker.pop.polling.wake(topic, group));
+        Ok(())
+    }
+
+    /// Returns whether a record is this group's retry. The name of a retry topic can fit several groups.
+    fn is_own(&self, record: &Record<'_>) -> bool {
+        match self.reader {
+            Reader::Pull => retry_owner::popped_topic(record, self.group).is_some(),
+            Reader::Pop => retry_owner::is_visible_to(record, self.group),
+        }
+    }
+
+    /// Returns the topic and the properties of a retry's copy. A retry that the consumers could not get there becomes a
+    /// dead letter, so that it does not block the later ones.
+    fn target(&self, record: &Record<'_>, topic: &str) -> Result<(String, String), ResponseError> {
+        let Mover { broker, group, .. } = *self;
+        let tried = pending::without_delay(&retry::retry_properties(record, group));
+        let (config, properties) = match self.reader {
+            Reader::Pull => {
+                let queues = broker.groups.get(group).map_or(1, |config| config.retry_queue_nums.max(1));
+                (retry_topic_config(group, queues), retry_owner::mark_pull_retry(tried.clone(), group))
+            }
+            Reader::Pop => {
+                let name = revive::retry_topic(&broker.pop_context(), topic, group);
+                (read_write_topic(name, 1), properties::with(&tried, names::ORIGIN_GROUP, group))
+            }
+        };
+
+        // A pop reaches its retries only through the original topic.
+        let is_reachable =
+            self.reader == Reader::Pull || (topic != record.topic && broker.topics.get(topic).is_some());
+        if is_reachable && config.topic_name.len() <= MAX_RETRY_TOPIC && properties.len() <= MAX_PROPERTIES {
+            return Ok((self.ensure_topic(config)?, properties));
+        }
+
+        let dead = retry::dead_letter_properties(&tried);
+        let properties = if dead.len() <= MAX_PROPERTIES { dead } else { record.properties.to_owned() };
+        Ok((self.ensure_topic(dlq_topic_config(group))?, properties))
+    }
+
+    /// Creates a topic if it is missing, and returns its name.
+    fn ensure_topic(&self, new: TopicConfig) -> Result<String, ResponseError> {
+        let topic = match self.broker.topics.get(&new.topic_name) {
+            Some(existing) => existing,
+            None => self.broker.put_topic_if_absent(new)?,
+        };
+
+        let name = &topic.topic_name;
+        if perm::is_writeable(topic.perm) && topic.read_queue_nums > 0 {
+            Ok(name.clone())
+        } else {
+            Err(ResponseError::no_permission(format!("topic {name} has no writable queue")))
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Counts the deleted unread messages of all consumer groups, including those that are offline.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use client::groups::is_system_group;
+use protocol::names::RETRY_PREFIX;
+use tokio::time::sleep;
+
+use super::deleted_unread;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::lag;
+use crate::tables::topics::queues_in_use;
+
+/// How often the start of the log is looked at.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum time between two scans. A full disk deletes segments much more often.
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// Maximum time between two scans, because the archive's retention does not move the start of the log.
+const MAX_INTERVAL: Duration = Duration::from_secs(600);
+
+/// Scans whenever the start of the log has moved, until it is cancelled.
+pub async fn run(broker: &Broker) {
+    let mut scanned_begin = 0;
+    let mut scanned_at = Instant::now();
+    loop {
+        let begin = broker.store.begin();
+        if begin == 0 || (begin == scanned_begin && scanned_at.elapsed() < MAX_INTERVAL) {
+            sleep(POLL_INTERVAL).await;
+            continue;
+        }
+
+        // Retention raises the minimum offsets of the queues at about the same time.
+        sleep(POLL_INTERVAL).await;
+        blocking(|| count_all(broker));
+        scanned_begin = begin;
+        scanned_at = Instant::now();
+        sleep(MIN_INTERVAL).await;
+    }
+}
+
+/// Counts for every group and each topic that it reads. Blocks on disk I/O.
+pub fn count_all(broker: &Broker) {
+    let mut started: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    broker.offsets.subscriptions.visit(|group, topic, subscription| {
+        if subscription.start.is_some() {
+            started.entry(group.to_owned()).or_default().insert(topic.to_owned());
+        }
+    });
+    for group in broker.groups.snapshot().0 {
+        let name = &group.group_name;
+        started.entry(name.clone()).or_default().extend(lag::topics(broker, name));
+    }
+
+    for (group, topics) in &started {
+        topics.iter().for_each(|topic| count(broker, group, topic));
+    }
+}
+
+/// Counts for one group and topic. Blocks on disk I/O.
+pub fn count(broker: &Broker, group: &str, topic: &str) {
+    let Some(config) = broker.topics.get(topic) else { return };
+    let is_counted = broker.groups.get(group).is_some_and(|config| config.lite_parent() != Some(topic));
+    if !is_counted || is_system_group(group) {
+        return;
+    }
+
+    let is_connected = broker.clients.subscription(group, topic).flatten().is_some() && !topic.starts_with(RETRY_PREFIX);
+    for progress in lag::progress(broker, &broker.pop, group, topic, queues_in_use(&config)) {
+        let Some(queue) = progress.queue.as_ref().filter(|_| progress.delivered() < progress.min) else { continue };
+        // A running consumer without an offset keeps its position itself. Its own pulls count what it misses.
+        let has_own_position = is_connected && broker.offsets.get(group, topic, queue.id as i32).is_none();
+        let first_unread = if has_own_position { progress.min } else { progress.delivered() };
+        deleted_unread::on_skipped(broker, group, queue, first_unread..progress.min);
+    }
+}
