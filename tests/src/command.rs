@@ -71,6 +71,8 @@ pub enum Environment<'a> {
     Inherited,
     /// Mounts a private tmpfs of this many MiB on the directory.
     SmallDisk(&'a Path, u32),
+    /// Shows it the memory limit of a container with this many bytes, which nothing enforces.
+    ApparentMemory(u64),
     /// Sets a soft limit on open files.
     FileLimit(u32),
     /// A wall clock that is off by the seconds in this file, such as `+60`; needs libfaketime.
@@ -85,6 +87,7 @@ impl Environment<'_> {
             Environment::Inherited => Command::new(gantry()),
             Environment::Release(program) => Command::new(program),
             Environment::SmallDisk(dir, size) => on_small_disk(dir, size),
+            Environment::ApparentMemory(bytes) => with_apparent_memory(bytes),
             Environment::FakeClock(file) => with_clock(file),
             Environment::FileLimit(files) => {
                 let mut command = Command::new("sh");
@@ -133,6 +136,17 @@ fn with_tmpfs(directory: &Path, size_mib: u32) -> Command {
 fn on_small_disk(dir: &Path, size: u32) -> Command {
     let mut command = with_tmpfs(dir, size);
     command.arg(gantry());
+    command
+}
+
+/// Returns a command that runs `gantry` with private copies of the files that hold a memory limit in cgroup v1 and v2.
+fn with_apparent_memory(bytes: u64) -> Command {
+    const ROOT: &str = "/sys/fs/cgroup";
+    let files = format!("{ROOT}/memory.max {ROOT}/memory/memory.limit_in_bytes");
+    let script = format!("mkdir {ROOT}/memory && echo {bytes} | tee {files} >/dev/null && exec \"$@\"");
+
+    let mut command = with_tmpfs(Path::new(ROOT), 1);
+    command.args(["sh", "-c", &script, "sh"]).arg(gantry());
     command
 }
 
