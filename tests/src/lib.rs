@@ -8,12 +8,14 @@
 //!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
 //!   [`healthy`] generate traffic
-//! - Verification: [`ledger`] for ordinary messages, [`pending_messages`] for scheduled and half messages
+//! - Verification: [`ledger`] for ordinary messages, [`pending_messages`] for scheduled and half messages,
+//!   [`application_ledger`] for what official clients send and receive
 //! - Migration from Java RocketMQ: [`migration`], [`takeover`]
 //! - Fuzzing: [`mutate`] corrupts the valid samples in [`requests`]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod acceptance;
+pub mod application_ledger;
 pub mod cluster;
 pub mod command;
 pub mod connection;

@@ -1,0 +1,101 @@
+package ledger;
+
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * An application with every kind of official Java client. It writes what they do to standard output, and judges nothing.
+ * Arguments: the name servers, the proxy's endpoints, and the mean time in ms between two messages of a producer.
+ * Each line of input is a command, and the end of input ends the record.
+ *
+ * <pre>
+ * offline GROUP, online GROUP   closes or starts the group's consumer
+ * switch GROUP                  replaces it with a consumer of the group's other SDK
+ * event TEXT, acks sync|async   are copied to the record
+ * stop                          stops the producers, and starts all consumers that are offline
+ * audit                         lists the dead letters
+ * </pre>
+ */
+public final class Main {
+    private final Addresses addresses;
+    private final Map<String, ConsumerGroup> groups = new LinkedHashMap<>();
+    private final List<Sender> senders = new ArrayList<>();
+
+    private Main(Addresses addresses) {
+        this.addresses = addresses;
+    }
+
+    public static void main(String[] arguments) {
+        // Only the record may reach standard output.
+        System.setOut(System.err);
+
+        Tasks.runOrExit(() -> {
+            Main main = new Main(new Addresses(arguments[0], arguments[1]));
+            main.start(Long.parseLong(arguments[2]));
+
+            BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+            for (String line = input.readLine(); line != null; line = input.readLine()) {
+                main.execute(line);
+            }
+            Journal.endAndExit();
+        });
+    }
+
+    private void start(long intervalMs) throws Exception {
+        RemotingConsumers remoting = new RemotingConsumers(addresses);
+        GrpcConsumers grpc = new GrpcConsumers(addresses);
+        add(new ConsumerGroup("push", Topic.PLAIN, remoting::push));
+        add(new ConsumerGroup("orderly", Topic.ORDERED, remoting::orderly));
+        add(new ConsumerGroup("lite-pull", Topic.PLAIN, remoting::litePull));
+        add(new ConsumerGroup("grpc-simple", Topic.PLAIN, grpc::simple));
+        add(new ConsumerGroup("grpc-push", Topic.PLAIN, grpc::push));
+        add(new ConsumerGroup("grpc-fifo-simple", Topic.ORDERED, grpc::simple));
+        add(new ConsumerGroup("grpc-fifo-push", Topic.ORDERED, grpc::push));
+        add(new ConsumerGroup("offline-push", Topic.PLAIN, remoting::push));
+        add(new ConsumerGroup("offline-grpc-simple", Topic.PLAIN, grpc::simple));
+        // A group that switches back finds its stranded retries. With two, one always ends on each SDK.
+        add(new ConsumerGroup("switch-from-push", Topic.PLAIN, remoting::push, grpc::push));
+        add(new ConsumerGroup("switch-from-grpc", Topic.PLAIN, grpc::push, remoting::push));
+
+        Setup.createTopicsAndGroups(addresses, groups.values());
+        groups.values().forEach(ConsumerGroup::goOnline);
+        senders.addAll(RemotingProducers.create(addresses));
+        senders.addAll(GrpcProducers.create(addresses));
+        Setup.awaitConsumers(addresses, groups.values());
+
+        Journal.write("start");
+        senders.forEach(sender -> sender.start(intervalMs));
+    }
+
+    private void add(ConsumerGroup group) {
+        groups.put(group.name, group);
+    }
+
+    private void execute(String line) throws Exception {
+        String[] words = line.split(" ", 2);
+        switch (words[0]) {
+            case "offline" -> groups.get(words[1]).goOffline();
+            case "online" -> groups.get(words[1]).goOnline();
+            case "switch" -> groups.get(words[1]).switchSdk();
+            case "event", "acks" -> Journal.write(line);
+            case "stop" -> stop();
+            case "audit" -> DeadLetters.audit(addresses, groups.keySet());
+            default -> throw new IllegalArgumentException("unknown command: " + line);
+        }
+    }
+
+    private void stop() throws InterruptedException {
+        Journal.write("stop");
+        groups.values().forEach(ConsumerGroup::goOnline);
+
+        senders.forEach(Sender::stop);
+        for (Sender sender : senders) {
+            sender.awaitResults();
+        }
+    }
+}

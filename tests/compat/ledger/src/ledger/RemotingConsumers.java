@@ -1,0 +1,73 @@
+package ledger;
+
+import java.nio.charset.StandardCharsets;
+import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
+import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
+import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
+import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
+import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.exception.MQClientException;
+import org.apache.rocketmq.common.message.Message;
+import org.apache.rocketmq.common.message.MessageExt;
+import org.apache.rocketmq.common.message.MessageQueue;
+
+/** The consumers of the remoting client. By default, a listener gets one message per call. */
+record RemotingConsumers(Addresses addresses) {
+    static String id(Message message) {
+        return new String(message.getBody(), StandardCharsets.UTF_8);
+    }
+
+    Tasks.Task push(ConsumerGroup group) throws MQClientException {
+        DefaultMQPushConsumer consumer = pushConsumer(group);
+        consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) ->
+            process(group, messages.get(0), context.getMessageQueue())
+                ? ConsumeConcurrentlyStatus.CONSUME_SUCCESS
+                : ConsumeConcurrentlyStatus.RECONSUME_LATER);
+
+        consumer.start();
+        return consumer::shutdown;
+    }
+
+    Tasks.Task orderly(ConsumerGroup group) throws MQClientException {
+        DefaultMQPushConsumer consumer = pushConsumer(group);
+        consumer.registerMessageListener((MessageListenerOrderly) (messages, context) ->
+            process(group, messages.get(0), context.getMessageQueue())
+                ? ConsumeOrderlyStatus.SUCCESS
+                : ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT);
+
+        consumer.start();
+        return consumer::shutdown;
+    }
+
+    Tasks.Task litePull(ConsumerGroup group) throws MQClientException {
+        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group.name);
+        consumer.setNamesrvAddr(addresses.nameServers());
+        consumer.subscribe(group.topic.title, "*");
+        consumer.start();
+
+        Tasks.Task stopPolling =
+            Tasks.repeat(group.name, () -> consumer.poll().forEach(message -> group.accept(id(message), place(message))));
+        return () -> {
+            stopPolling.run();
+            consumer.shutdown();
+        };
+    }
+
+    private DefaultMQPushConsumer pushConsumer(ConsumerGroup group) throws MQClientException {
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group.name);
+        consumer.setNamesrvAddr(addresses.nameServers());
+        consumer.setMaxReconsumeTimes(ConsumerGroup.RETRIES);
+        consumer.subscribe(group.topic.title, "*");
+        return consumer;
+    }
+
+    private static boolean process(ConsumerGroup group, MessageExt message, MessageQueue source) {
+        boolean isRetry = !source.getTopic().equals(group.topic.title);
+        return group.process(id(message), isRetry ? ConsumerGroup.NO_PLACE : place(message));
+    }
+
+    private static String place(MessageExt message) {
+        return message.getBrokerName() + "/" + message.getQueueId() + "@" + message.getQueueOffset();
+    }
+}

@@ -1,0 +1,124 @@
+package ledger;
+
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Phaser;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** Sends numbered messages through one producer, and records each result. */
+final class Sender {
+    private static final long RETRY_PAUSE_MS = 200;
+    private static final int KEYS = 8;
+    /** Ordered messages of one key come in bursts, so that they are in flight together. */
+    private static final int BURST = 3;
+
+    enum Kind { PLAIN, ORDERED, TRANSACTION }
+
+    /** A message to send. Its body is its ID, and only an ordered one uses its key. */
+    record Outgoing(String id, int number, String key) {
+        byte[] body() {
+            return id.getBytes(StandardCharsets.UTF_8);
+        }
+    }
+
+    interface Call {
+        /** Returns once the cluster has acknowledged the message, and throws otherwise. */
+        void send(Outgoing message) throws Exception;
+    }
+
+    interface AsyncCall {
+        CompletableFuture<?> send(Outgoing message) throws Exception;
+    }
+
+    private final String name;
+    private final Kind kind;
+    private final AsyncCall call;
+    /** Its parties are the sends without a result, and the caller of awaitResults. */
+    private final Phaser pending = new Phaser(1);
+    private volatile boolean isStopped;
+    private long intervalMs;
+    private Thread thread;
+
+    private Sender(String name, Kind kind, AsyncCall call) {
+        this.name = name;
+        this.kind = kind;
+        this.call = call;
+        Journal.write("producer", name, (kind == Kind.ORDERED ? Topic.ORDERED : Topic.PLAIN).title);
+    }
+
+    static Sender sync(String name, Kind kind, Call call) {
+        return new Sender(name, kind, message -> {
+            call.send(message);
+            return CompletableFuture.completedFuture(null);
+        });
+    }
+
+    static Sender async(String name, AsyncCall call) {
+        return new Sender(name, Kind.PLAIN, call);
+    }
+
+    void start(long intervalMs) {
+        this.intervalMs = intervalMs;
+        thread = Tasks.spawn(name, () -> {
+            for (int number = 0; !isStopped; number++) {
+                send(new Outgoing(name + "/" + number, number, name + "-" + number / BURST % KEYS));
+            }
+        });
+    }
+
+    void stop() {
+        isStopped = true;
+    }
+
+    void awaitResults() throws InterruptedException {
+        thread.join();
+        pending.arriveAndAwaitAdvance();
+    }
+
+    private void send(Outgoing message) throws InterruptedException {
+        if (kind == Kind.ORDERED) {
+            sendOrdered(message);
+            return;
+        }
+
+        Journal.write("send", name, message.id(), kind == Kind.TRANSACTION ? "transaction" : "plain");
+        attempt(message);
+        pause(1);
+    }
+
+    /** The application must repeat an ordered send that fails before it sends the next. */
+    private void sendOrdered(Outgoing message) throws InterruptedException {
+        Journal.write("send", name, message.id(), "ordered", message.key());
+        while (!attempt(message).join() && !isStopped) {
+            Thread.sleep(RETRY_PAUSE_MS);
+        }
+
+        if (message.number() % BURST == BURST - 1) {
+            pause(BURST);
+        }
+    }
+
+    /** The pause varies, so that the producers do not all send at the same moment. */
+    private void pause(int messages) throws InterruptedException {
+        Thread.sleep(messages * (intervalMs / 2 + ThreadLocalRandom.current().nextLong(intervalMs)));
+    }
+
+    private CompletableFuture<Boolean> attempt(Outgoing message) {
+        pending.register();
+        CompletableFuture<?> result;
+        try {
+            result = call.send(message);
+        } catch (Exception e) {
+            result = CompletableFuture.failedFuture(e);
+        }
+
+        return result.handle((receipt, error) -> {
+            Journal.write(error == null ? "sent" : "unsent", name, message.id());
+            if (error != null) {
+                Journal.error(name + " " + message.id(), error);
+            }
+            pending.arriveAndDeregister();
+            return error == null;
+        });
+    }
+}

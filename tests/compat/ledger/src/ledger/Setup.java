@@ -1,0 +1,95 @@
+package ledger;
+
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.common.TopicConfig;
+import org.apache.rocketmq.common.message.Message;
+import org.apache.rocketmq.common.message.MessageQueue;
+import org.apache.rocketmq.remoting.protocol.route.BrokerData;
+import org.apache.rocketmq.remoting.protocol.subscription.CustomizedRetryPolicy;
+import org.apache.rocketmq.remoting.protocol.subscription.SubscriptionGroupConfig;
+import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
+
+/** What happens before the first message that counts. */
+final class Setup {
+    /** The start of the body of a message that only shows that a queue is being read. */
+    static final String PROBE = "probe/";
+    private static final int QUEUES = 4;
+    private static final int READ_AND_WRITE = 6;
+    private static final long ADMIN_TIMEOUT_MS = 30_000;
+
+    private Setup() { }
+
+    static void createTopicsAndGroups(Addresses addresses, Collection<ConsumerGroup> groups) throws Exception {
+        DefaultMQAdminExt admin = new DefaultMQAdminExt(ADMIN_TIMEOUT_MS);
+        admin.setNamesrvAddr(addresses.nameServers());
+        admin.start();
+
+        Collection<BrokerData> brokers = admin.examineBrokerClusterInfo().getBrokerAddrTable().values();
+        for (BrokerData broker : brokers) {
+            String master = broker.getBrokerAddrs().get(0L);
+            for (Topic topic : Topic.values()) {
+                admin.createAndUpdateTopicConfig(master, config(topic));
+            }
+            for (ConsumerGroup group : groups) {
+                admin.createAndUpdateSubscriptionGroupConfig(master, config(group));
+            }
+        }
+
+        for (Topic topic : Topic.values()) {
+            while (Tasks.retry("setup", () -> admin.examineTopicRouteInfo(topic.title)).getQueueDatas().size() < brokers.size()) {
+                Thread.sleep(100);
+            }
+        }
+        admin.shutdown();
+    }
+
+    /** Waits until every group has read from every queue, because a new group may skip what was sent before it started. */
+    static void awaitConsumers(Addresses addresses, Collection<ConsumerGroup> groups) throws Exception {
+        DefaultMQProducer producer = new DefaultMQProducer("probes");
+        producer.setNamesrvAddr(addresses.nameServers());
+        producer.start();
+
+        while (Tasks.retry("setup", () -> sendMissingProbes(producer, groups)) > 0) {
+            Thread.sleep(1_000);
+        }
+        producer.shutdown();
+    }
+
+    private static int sendMissingProbes(DefaultMQProducer producer, Collection<ConsumerGroup> groups) throws Exception {
+        int sent = 0;
+        for (Topic topic : Topic.values()) {
+            List<ConsumerGroup> readers = groups.stream().filter(group -> group.topic == topic).toList();
+            for (MessageQueue queue : producer.fetchPublishMessageQueues(topic.title)) {
+                String probe = PROBE + queue.getBrokerName() + "/" + queue.getQueueId();
+                if (!readers.stream().allMatch(group -> group.hasReceived(probe))) {
+                    producer.send(new Message(topic.title, probe.getBytes(StandardCharsets.UTF_8)), queue);
+                    sent++;
+                }
+            }
+        }
+        return sent;
+    }
+
+    private static TopicConfig config(Topic topic) {
+        TopicConfig config = new TopicConfig(topic.title, QUEUES, QUEUES, READ_AND_WRITE);
+        config.setAttributes(Map.of("+message.type", topic.messageType));
+        return config;
+    }
+
+    private static SubscriptionGroupConfig config(ConsumerGroup group) {
+        long[] delaysMs = new long[ConsumerGroup.RETRIES + 1];
+        Arrays.fill(delaysMs, group.retryDelay().toMillis());
+
+        SubscriptionGroupConfig config = new SubscriptionGroupConfig();
+        config.setGroupName(group.name);
+        config.setConsumeMessageOrderly(group.topic == Topic.ORDERED);
+        config.setRetryMaxTimes(ConsumerGroup.RETRIES);
+        config.getGroupRetryPolicy().setCustomizedRetryPolicy(new CustomizedRetryPolicy(delaysMs));
+        return config;
+    }
+}

@@ -1,0 +1,162 @@
+//! Runs the Java application of `tests/compat/ledger/src`, and sends it commands. It needs only standard input and
+//! output, so the process can also be a command that runs it on another machine.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use testkit::wait::{DEADLINE, poll};
+
+use super::checker::check;
+use super::record::Record;
+use super::report::{Finding, Repeats};
+use crate::command::built_suite;
+use crate::process::KillOnDrop;
+
+/// The consumer groups that exist in order to go offline. Any other can too.
+pub const OFFLINE_GROUPS: [&str; 2] = ["offline-push", "offline-grpc-simple"];
+/// The consumer groups that have two SDKs.
+pub const SWITCHING_GROUPS: [&str; 2] = ["switch-from-push", "switch-from-grpc"];
+/// The other consumer groups.
+pub const OTHER_GROUPS: [&str; 7] =
+    ["push", "orderly", "lite-pull", "grpc-simple", "grpc-push", "grpc-fifo-simple", "grpc-fifo-push"];
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const AUDIT_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Where the clients connect.
+#[derive(Debug, Clone)]
+pub struct Addresses {
+    pub name_servers: String,
+    pub proxy: String,
+}
+
+/// A running application.
+pub struct Workload {
+    process: KillOnDrop,
+    dir: PathBuf,
+}
+
+/// Returns the command that runs the application on this machine. Each producer sends one message per `interval` on
+/// average. The clients write their logs into `dir`.
+pub fn local_command(addresses: &Addresses, interval: Duration, dir: &Path) -> Command {
+    let suite = built_suite("ledger");
+    let log_properties = ["user.home", "rocketmq.client.logRoot", "rocketmq.log.root"];
+
+    let mut command = Command::new("java");
+    command.args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Drocketmq.log.level=WARN"]);
+    command.args(log_properties.map(|name| format!("-D{name}={}", dir.join("clients").display())));
+    command.args(["-cp", &format!("{suite}/classes:{suite}/lib/*"), "ledger.Main"]);
+    command.args([&addresses.name_servers, &addresses.proxy, &interval.as_millis().to_string()]);
+    command
+}
+
+impl Workload {
+    /// Starts the application on a cluster that it has not run on, and waits until its producers send. The record and
+    /// the report go into `dir`.
+    pub fn start(mut command: Command, dir: &Path) -> Workload {
+        let create = |name| File::create(dir.join(name)).expect("the test directory is writable");
+        command.stdin(Stdio::piped()).stdout(create("record")).stderr(create("workload.log"));
+        let process = KillOnDrop(command.spawn().expect("the workload starts"));
+
+        let mut workload = Workload { process, dir: dir.to_owned() };
+        workload
+            .wait_for_record("every consumer group to read every queue", |text| text.contains(" start\n"));
+        workload
+    }
+
+    /// Begins to close the consumer of a group.
+    pub fn go_offline(&mut self, group: &str) {
+        self.send(&format!("offline {group}"));
+    }
+
+    /// Begins to start the consumer of a group, unless it runs.
+    pub fn go_online(&mut self, group: &str) {
+        self.send(&format!("online {group}"));
+    }
+
+    /// Begins to replace the consumer of one of the [`SWITCHING_GROUPS`] with one of its other SDK.
+    pub fn switch_sdk(&mut self, group: &str) {
+        self.send(&format!("switch {group}"));
+    }
+
+    /// Adds what the test does to the record.
+    pub fn record_event(&mut self, text: &str) {
+        self.send(&format!("event {text}"));
+    }
+
+    /// Records whether every broker group replicates synchronously from now on.
+    pub fn record_replication(&mut self, is_sync: bool) {
+        self.send(if is_sync { "acks sync" } else { "acks async" });
+    }
+
+    /// Returns whether a remoting consumer has received a message from a broker group.
+    pub fn has_received_from(&self, broker_name: &str) -> bool {
+        self.read_record().contains(&format!(" {broker_name}/"))
+    }
+
+    /// Stops the producers, lets all consumer groups catch up, and checks the record. Prints the table, writes
+    /// `report.json`, and returns why the run fails.
+    #[must_use]
+    pub fn finish(mut self, repeats: Repeats) -> Vec<String> {
+        self.send("stop");
+        self.catch_up();
+
+        drop(self.process.stdin.take());
+        poll("the workload to end", DEADLINE, POLL_INTERVAL, || self.has_ended());
+
+        let text = self.read_record();
+        let record = Record::parse(&text).expect("the workload writes valid lines");
+        let report = check(&record);
+        println!("{report}");
+        fs::write(self.dir.join("report.json"), format!("{}\n", report.json()))
+            .expect("the test directory is writable");
+
+        report.failures(&record, repeats)
+    }
+
+    /// Returns when nothing is undelivered, or when nothing more has been delivered for [`DEADLINE`].
+    fn catch_up(&mut self) {
+        let mut fewest = usize::MAX;
+        let mut progressed = Instant::now();
+
+        for audits in 1.. {
+            self.send("audit");
+            let text = self.wait_for_record("the audit", |text| text.matches(" audited\n").count() == audits);
+            let record = Record::parse(&text).expect("the workload writes valid lines");
+            let undelivered = check(&record).count(Finding::Undelivered);
+
+            if undelivered < fewest {
+                fewest = undelivered;
+                progressed = Instant::now();
+            }
+            if undelivered == 0 || progressed.elapsed() > DEADLINE {
+                return;
+            }
+            std::thread::sleep(AUDIT_INTERVAL);
+        }
+    }
+
+    fn send(&mut self, command: &str) {
+        let input = self.process.stdin.as_mut().expect("the input is open until the end");
+        writeln!(input, "{command}").expect("the workload runs; otherwise see workload.log");
+    }
+
+    fn wait_for_record(&mut self, what: &str, is_there: impl Fn(&str) -> bool) -> String {
+        poll(what, DEADLINE, POLL_INTERVAL, || {
+            assert!(!self.has_ended(), "the workload has ended; see workload.log in {}", self.dir.display());
+            Some(self.read_record()).filter(|text| is_there(text))
+        })
+    }
+
+    fn has_ended(&mut self) -> bool {
+        self.process.try_wait().expect("the workload is a child of this process").is_some()
+    }
+
+    fn read_record(&self) -> String {
+        // The last line may end within a character.
+        String::from_utf8_lossy(&fs::read(self.dir.join("record")).expect("the record exists")).into_owned()
+    }
+}
