@@ -8,6 +8,7 @@ mod filters;
 mod grpc;
 mod jms;
 mod languages;
+mod ledger;
 mod manual;
 mod sdks;
 mod security;
