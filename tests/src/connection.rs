@@ -150,11 +150,16 @@ impl Connection {
 
     /// Waits for the next request from the server, responds with `code`, and returns the request as an [`Response`].
     pub fn serve(&mut self, code: ResponseCode) -> io::Result<Response> {
+        self.serve_with(code, b"")
+    }
+
+    /// As [`Connection::serve`], with a body in the response.
+    pub fn serve_with(&mut self, code: ResponseCode, body: &[u8]) -> io::Result<Response> {
         let (opaque, request) = self.next(false)?;
         let head =
             CommandHead { flag: FLAG_RESPONSE, ..CommandHead::request(self.serialization, code.0, opaque) };
         let mut out = Vec::new();
-        frame::encode(&mut out, &head, &NoFields, b"");
+        frame::encode(&mut out, &head, &NoFields, body);
         self.write(&out).map(|()| request)
     }
 

@@ -73,7 +73,9 @@ impl ConsumerAcks {
         let AckBatch { progress, replies } = self.batches.pop()?;
         let (generation, saved) = match progress {
             Progress::Pop(unsaved) => (unsaved.generation(), unsaved.save(catalog)),
-            Progress::Offsets(generation) => (generation, blocking(|| catalog.metadata.log_acknowledged(catalog))),
+            Progress::Offsets(generation) => {
+                (generation, blocking(|| catalog.metadata.log_acknowledged(catalog)))
+            }
         };
 
         // Another connection may have written these changes, so the whole log must be replicated. A flush would only

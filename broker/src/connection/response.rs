@@ -218,7 +218,10 @@ pub(crate) fn apply_ack_outcome(
 fn is_final(request: RequestCode) -> bool {
     matches!(
         request,
-        RequestCode::ACK_MESSAGE | RequestCode::BATCH_ACK_MESSAGE | RequestCode::END_TRANSACTION | RequestCode::GET_RESOLVED_TRANSACTIONS
+        RequestCode::ACK_MESSAGE
+            | RequestCode::BATCH_ACK_MESSAGE
+            | RequestCode::END_TRANSACTION
+            | RequestCode::GET_RESOLVED_TRANSACTIONS
     )
 }
 

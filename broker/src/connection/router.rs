@@ -81,7 +81,9 @@ pub fn dispatch(
         RequestCode::GET_OPEN_TRANSACTIONS => {
             HandlerResult::body(&blocking(|| listing::list(&broker.transaction_context(), &decode(frame)?))?)
         }
-        RequestCode::GET_RESOLVED_TRANSACTIONS => resolved_transactions::query(broker, &decode_body(raw_body)?)?,
+        RequestCode::GET_RESOLVED_TRANSACTIONS => {
+            resolved_transactions::query(broker, &decode_body(raw_body)?)?
+        }
         RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, raw_body)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,

@@ -66,9 +66,12 @@ pub fn count(broker: &Broker, group: &str, topic: &str) {
         return;
     }
 
-    let is_connected = broker.clients.subscription(group, topic).flatten().is_some() && !topic.starts_with(RETRY_PREFIX);
+    let is_connected =
+        broker.clients.subscription(group, topic).flatten().is_some() && !topic.starts_with(RETRY_PREFIX);
     for progress in lag::progress(broker, &broker.pop, group, topic, queues_in_use(&config)) {
-        let Some(queue) = progress.queue.as_ref().filter(|_| progress.delivered() < progress.min) else { continue };
+        let Some(queue) = progress.queue.as_ref().filter(|_| progress.delivered() < progress.min) else {
+            continue;
+        };
         // A running consumer without an offset keeps its position itself. Its own pulls count what it misses.
         let has_own_position = is_connected && broker.offsets.get(group, topic, queue.id as i32).is_none();
         let first_unread = if has_own_position { progress.min } else { progress.delivered() };

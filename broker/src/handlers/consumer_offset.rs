@@ -49,10 +49,14 @@ pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply
 fn commit_starts(broker: &Broker, group: &str, topic: &str) -> Result<(), ResponseError> {
     // All are found first, because a group with an offset is no longer new.
     let queues = 0..broker.topics.get(topic).map_or(0, |config| config.read_queue_nums);
-    let starts: Vec<_> = queues.map(|id| Ok((id, start_in(broker, group, topic, id)?))).collect::<Result<_, ResponseError>>()?;
+    let starts: Vec<_> = queues
+        .map(|id| Ok((id, start_in(broker, group, topic, id)?)))
+        .collect::<Result<_, ResponseError>>()?;
     if starts.iter().all(|(_, offset)| offset.is_some()) {
         // If there is no room, the consumer's own commits report that.
-        starts.into_iter().for_each(|(id, offset)| _ = broker.commit_offset(group, topic, id, offset.unwrap_or(0) as i64));
+        starts
+            .into_iter()
+            .for_each(|(id, offset)| _ = broker.commit_offset(group, topic, id, offset.unwrap_or(0) as i64));
     }
     Ok(())
 }
@@ -80,7 +84,9 @@ fn start_offset(broker: &Broker, group: &str, queue: &Queue) -> Result<Option<u6
     let start = match start_time::find(broker, group, &queue.topic) {
         _ if is_own_retry_topic => StartTime::FIRST,
         // The client's time may now lie after the start. Nobody knows the time that it had then.
-        Some(start) if (start.reads_older || wants_older) && now_ms() - start.time_ms > DEFAULT_LOOKBACK_MS => {
+        Some(start)
+            if (start.reads_older || wants_older) && now_ms() - start.time_ms > DEFAULT_LOOKBACK_MS =>
+        {
             StartTime::FIRST
         }
         Some(start) => start,

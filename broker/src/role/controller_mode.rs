@@ -15,8 +15,8 @@ mod report;
 mod retirement;
 
 use std::io;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use daemon::tasks::Tasks;
 use replication::epochs::History;

@@ -189,8 +189,15 @@ pub fn has_room_for_start(catalog: &Catalog, group: &str) -> bool {
 /// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
 /// the text makes the operator write a status update.
 pub fn warning(catalog: &Catalog) -> Option<String> {
-    let usage = [Table::Topics, Table::Groups, Table::Offsets, Table::Subscriptions, Table::Queues, Table::Attributes]
-        .map(|table| table.usage(catalog));
+    let usage = [
+        Table::Topics,
+        Table::Groups,
+        Table::Offsets,
+        Table::Subscriptions,
+        Table::Queues,
+        Table::Attributes,
+    ]
+    .map(|table| table.usage(catalog));
     let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * WARNING_THRESHOLD_PERCENT);
     let mut near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
     near.dedup();

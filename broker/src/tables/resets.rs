@@ -48,7 +48,11 @@ impl Resets {
     pub fn add_rewinds(&mut self, key: &str, queues: &Queues) {
         let pending = self.table.entry(key.to_owned()).or_default();
         for (queue, offset) in queues {
-            pending.entry(*queue).or_insert(Reset { offset: *offset, redirects_left: MAX_REDIRECTS, is_rewind: true });
+            pending.entry(*queue).or_insert(Reset {
+                offset: *offset,
+                redirects_left: MAX_REDIRECTS,
+                is_rewind: true,
+            });
         }
     }
 

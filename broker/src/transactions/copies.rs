@@ -52,11 +52,14 @@ impl Identity {
         let id = get(names::UNIQ_KEY).filter(|id| !id.is_empty())?;
 
         let is_proxied = half::proxied_ids(half.properties).is_some();
-        let mut parts = vec![get(names::PRODUCER_GROUP).unwrap_or(""), get(names::REAL_TOPIC).unwrap_or(""), id];
+        let mut parts =
+            vec![get(names::PRODUCER_GROUP).unwrap_or(""), get(names::REAL_TOPIC).unwrap_or(""), id];
         if !is_proxied {
             // An application that reuses one message object for several transactions changes its content, but not its id.
-            let is_content = |name: &str| is_user_property(name) || name == names::KEYS || name == names::TAGS;
-            let mut content = Vec::from_iter(properties::entries(half.properties).filter(|(name, _)| is_content(name)));
+            let is_content =
+                |name: &str| is_user_property(name) || name == names::KEYS || name == names::TAGS;
+            let mut content =
+                Vec::from_iter(properties::entries(half.properties).filter(|(name, _)| is_content(name)));
             content.sort_unstable();
             parts.extend(content.into_iter().flat_map(|(name, value)| [name, value]));
         }

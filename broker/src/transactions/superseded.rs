@@ -83,7 +83,9 @@ async fn ask_master(peers: &Peers, master: Option<&str>, asked: &HalfCopies) -> 
 fn is_transient(code: ResponseCode) -> bool {
     matches!(
         code,
-        ResponseCode::SERVICE_NOT_AVAILABLE | ResponseCode::SLAVE_NOT_AVAILABLE | ResponseCode::FLUSH_SLAVE_TIMEOUT
+        ResponseCode::SERVICE_NOT_AVAILABLE
+            | ResponseCode::SLAVE_NOT_AVAILABLE
+            | ResponseCode::FLUSH_SLAVE_TIMEOUT
     )
 }
 

@@ -7,9 +7,9 @@ use client::broker::{self, TIMEOUT};
 use client::{Client, Connections, RequestError, groups, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
-use planner::observed::MQTT_SESSIONS;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
 use planner::observed::GroupState;
+use planner::observed::MQTT_SESSIONS;
 use protocol::bodies::acl::subject;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -221,9 +221,12 @@ async fn read(
 /// Adds persistent MQTT sessions to the backlogs of topics that lose queues, as a consumer group that has read only the
 /// queues whose last message it has passed. A backlog for which that fails becomes unknown.
 async fn add_mqtt_sessions(masters: &BTreeMap<u32, MasterState>, input: &mut PlanInput) {
-    let clients: Vec<Client> = masters.values().map(|master| master.client.clone()).collect();
+    let homes = masters.values().filter(|master| master.topics.values().any(is_mqtt_topic));
+    let clients: Vec<Client> = homes.map(|master| master.client.clone()).collect();
     for observed in &mut input.masters {
-        let (Some(master), Ok(tables)) = (masters.get(&observed.index), &mut observed.tables) else { continue };
+        let (Some(master), Ok(tables)) = (masters.get(&observed.index), &mut observed.tables) else {
+            continue;
+        };
         if tables.backlogs.is_empty() {
             continue;
         }
@@ -236,12 +239,18 @@ async fn add_mqtt_sessions(masters: &BTreeMap<u32, MasterState>, input: &mut Pla
 }
 
 impl MasterState {
-    async fn add_mqtt_offsets(&self, masters: &[Client], backlogs: &mut BTreeMap<String, Backlog>) -> Result<(), QueryError> {
+    async fn add_mqtt_offsets(
+        &self,
+        masters: &[Client],
+        backlogs: &mut BTreeMap<String, Backlog>,
+    ) -> Result<(), QueryError> {
         let topics: Vec<&String> = backlogs.keys().collect();
         let unread = oldest_unread((&self.name, &self.client), masters, &topics).await?;
         for (topic, oldest_ms) in unread {
             let queues = survey::queues(&self.client, &topic).await?.into_iter();
-            let passed = queues.filter(|(_, at)| at.last_update_timestamp < oldest_ms).map(|(id, at)| (id, at.max_offset));
+            let passed = queues
+                .filter(|(_, at)| at.last_update_timestamp < oldest_ms)
+                .map(|(id, at)| (id, at.max_offset));
             backlogs.entry(topic).or_default().offsets.insert(MQTT_SESSIONS.to_owned(), passed.collect());
         }
         Ok(())

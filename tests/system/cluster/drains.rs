@@ -4,9 +4,14 @@ use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use ::members::{DrainTarget, Master, Members, MetadataCopy, RemoteMembers};
+use ::members::documents::{Session, Target};
+use ::members::{DrainTarget, Group, Master, Members, MetadataCopy, RemoteMembers};
+use manifest::cluster::status::GroupState;
+use planner::documents::PlanInput;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain};
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
+use protocol::bodies::message_queue::MessageQueue;
+use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -85,6 +90,36 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
     let facts = client.drain(&DrainTarget { master: elsewhere, ..draining });
     assert_eq!(facts, Observation::Unknown, "another broker has the address");
+}
+
+#[test]
+fn drain_waits_for_a_connected_broadcasting_consumer() {
+    let cluster = Cluster::start("drains", &Options { groups: 2, ..Options::default() });
+    let mut consumer = Connection::connect(&cluster.broker(0)).expect("the broker serves");
+    let ledger = Ledger::default();
+    for _ in 0..3 {
+        assert!(ledger.send(&mut consumer, TOPIC, 0, 100).expect("the broker answers"));
+    }
+    let heartbeat = serde_json::json!({
+        "clientID": "reader",
+        "consumerDataSet": [{
+            "groupName": READERS,
+            "messageModel": "BROADCASTING",
+            "subscriptionDataSet": [{ "topic": TOPIC, "subString": "*" }],
+        }],
+    });
+    succeed(&mut consumer, RequestCode::HEART_BEAT, &NoFields, heartbeat.to_string().as_bytes());
+
+    let draining = DrainTarget { name_servers: vec![cluster.name_server(0)], ..draining(&cluster) };
+    let queue =
+        MessageQueue { broker_name: draining.master.name.clone(), queue_id: 0, topic: TOPIC.to_owned() };
+    let progress = ProcessQueueInfo { commit_offset: 1, ..Default::default() };
+    let report = ConsumerRunningInfo { mq_table: [(queue, progress)].into(), ..Default::default() }.encode();
+    // It ends with the broker's connection.
+    std::thread::spawn(move || while consumer.serve_with(ResponseCode::SUCCESS, &report).is_ok() {});
+
+    let drain = until("a count", || BlockingMembers::new().drain(&draining).known().cloned());
+    assert_eq!((drain.remaining, drain.top_lags), (2, vec!["readers on Held: 2".to_owned()]));
 }
 
 #[test]
@@ -254,6 +289,11 @@ fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group(
     gateway.kill();
     [0, 0].into_iter().for_each(send);
     until_idle(&["MQTT sessions", "mqtt-share-x-"]);
+    let passed = client.queues_that_mqtt_sessions_have_passed(&cluster);
+    assert!(
+        !passed.contains(&0) && passed.contains(&3),
+        "lowering the number of queues waits too: {passed:?}"
+    );
 
     let rest = vec![other.master.clone()];
     let of_home =
@@ -308,6 +348,33 @@ impl BlockingMembers {
 
     fn drain(&self, draining: &DrainTarget) -> Observation<ObservedDrain> {
         self.runtime.block_on(self.members.drain(draining))
+    }
+
+    /// Returns which queues of broker group 0 a resource could remove, as far as MQTT sessions are concerned.
+    fn queues_that_mqtt_sessions_have_passed(&self, cluster: &Cluster) -> Vec<i32> {
+        let resource = format!(
+            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQTopic, metadata: {{ name: held }}, \
+             spec: {{ clusterRef: {{ name: homes }}, topicName: {TOPIC}, readQueues: 1, writeQueues: 1 }} }}"
+        );
+        let mut input = PlanInput::of_file(manifest::documents::load(&resource).unwrap());
+        let group = |index| Group {
+            index,
+            state: GroupState::Active,
+            master: Some(master(cluster, index)),
+            master_is_ready: true,
+            follows_archive: false,
+        };
+        let target =
+            Target { groups: vec![group(0), group(1)], name_servers: Vec::new(), cluster_name: None };
+        self.runtime.block_on(Session::plan(
+            Default::default(),
+            target,
+            &mut input,
+            planner::Timestamp::now(),
+        ));
+
+        let backlog = &input.masters[0].tables.as_ref().unwrap().backlogs[TOPIC];
+        backlog.offsets["MQTT sessions"].keys().copied().collect()
     }
 }
 

@@ -672,7 +672,9 @@ fn invalid_storage_settings_are_rejected() {
         ),
         (
             storage(r#"size: 1Gi, whenFull: RejectSends }, config: { cleanFileForciblyEnable: "true""#),
-            &[r#"spec.brokers.config.cleanFileForciblyEnable: "true": contradicts spec.brokers.storage.whenFull, which is RejectSends; remove it"#],
+            &[
+                r#"spec.brokers.config.cleanFileForciblyEnable: "true": contradicts spec.brokers.storage.whenFull, which is RejectSends; remove it"#,
+            ],
         ),
         (
             storage("size: 1Gi, diskFullPercent: 95"),

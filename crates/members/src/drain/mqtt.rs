@@ -66,11 +66,14 @@ pub(crate) async fn oldest_unread(
     topics: &[&String],
 ) -> Result<Vec<(String, i64)>, QueryError> {
     let mut oldest = Vec::new();
-    for (topic, from) in try_join_limited(masters.iter().map(|home| mqtt::backlog(home, name))).await?.concat() {
+    for (topic, from) in
+        try_join_limited(masters.iter().map(|home| mqtt::backlog(home, name))).await?.concat()
+    {
         if topics.contains(&&topic) {
             let records = unread(master, &topic, from).await?;
             // A message that cannot be decoded counts as the oldest.
-            let first_ms = each_record(&records, "").next().map(|first| first.map_or(0, |first| first.store_timestamp));
+            let first_ms =
+                each_record(&records, "").next().map(|first| first.map_or(0, |first| first.store_timestamp));
             oldest.extend(first_ms.map(|first_ms| (topic, first_ms)));
         }
     }

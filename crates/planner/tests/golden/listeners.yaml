@@ -852,7 +852,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 496bd1e7844a9e5e
+    gantry.rs/intent-hash: 05a0e0fe1b8bbddd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -881,7 +881,6 @@ spec:
         matchLabels:
           gantry.rs/cluster: in-and-out
           gantry.rs/component: broker
-          gantry.rs/group: "0"
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: gantry-system
@@ -929,7 +928,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5c50a9de63397dcb
+    gantry.rs/intent-hash: dd256d98e89e9fe3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -958,7 +957,6 @@ spec:
         matchLabels:
           gantry.rs/cluster: in-and-out
           gantry.rs/component: broker
-          gantry.rs/group: "1"
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: gantry-system

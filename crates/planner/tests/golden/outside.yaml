@@ -954,7 +954,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: e4c45e599a04acbe
+    gantry.rs/intent-hash: cf4cdbadf1d8c315
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -989,7 +989,6 @@ spec:
         matchLabels:
           gantry.rs/cluster: outside
           gantry.rs/component: broker
-          gantry.rs/group: "0"
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: gantry-system
@@ -1704,7 +1703,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 089c22d7f9621ea0
+    gantry.rs/intent-hash: a17a3863940d6715
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1798,6 +1797,23 @@ spec:
         namespace: messaging
         rocketmq_cluster: outside
         severity: warning
+    - alert: GantryDeletedUnread
+      annotations:
+        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used."
+        runbook: docs/troubleshooting.md#deletedunread
+        runbook_url: docs/troubleshooting.md#deletedunread
+        summary: >-
+          retention has deleted messages of {{ $labels.topic }} that {{ $labels.group }}
+          had not consumed; see gantry group describe {{ $labels.group }}
+      expr: >-
+        time() - max by (group, topic)
+        (last_over_time(gantry_broker_deleted_unread_timestamp_seconds{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+"}[5m])) <
+        3600
+      for: 0s
+      labels:
+        namespace: messaging
+        rocketmq_cluster: outside
+        severity: critical
     - alert: GantryConsumerLag
       annotations:
         description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."

@@ -1868,6 +1868,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.119
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -1887,6 +1888,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.120
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -1906,6 +1908,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.121
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -1923,7 +1926,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e03b50d8ded08f7
+    gantry.rs/intent-hash: 1a2dcad035ba8efc
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2303,6 +2306,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.173.80
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2322,6 +2326,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.173.81
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2341,6 +2346,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.173.82
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2358,7 +2364,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d2e2a8f798bd8311
+    gantry.rs/intent-hash: b7d9cbf5d302c7bc
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2738,6 +2744,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.177.41
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2757,6 +2764,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.177.42
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2776,6 +2784,7 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.177.43
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
@@ -2793,7 +2802,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9b646a5f5cfa01a4
+    gantry.rs/intent-hash: bb58fa30c708b999
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -3084,7 +3093,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: ee0d709c0abda8fa
+    gantry.rs/intent-hash: f6212ccc5186afda
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3140,7 +3149,7 @@ spec:
           (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -3178,6 +3187,23 @@ spec:
         namespace: default
         rocketmq_cluster: orders
         severity: warning
+    - alert: GantryDeletedUnread
+      annotations:
+        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used."
+        runbook: docs/troubleshooting.md#deletedunread
+        runbook_url: docs/troubleshooting.md#deletedunread
+        summary: >-
+          retention has deleted messages of {{ $labels.topic }} that {{ $labels.group }}
+          had not consumed; see gantry group describe {{ $labels.group }}
+      expr: >-
+        time() - max by (group, topic)
+        (last_over_time(gantry_broker_deleted_unread_timestamp_seconds{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+"}[5m])) <
+        3600
+      for: 0s
+      labels:
+        namespace: default
+        rocketmq_cluster: orders
+        severity: critical
     - alert: GantryConsumerLag
       annotations:
         description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."

@@ -458,7 +458,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 74a40978be50604c
+    gantry.rs/intent-hash: 3595e4949c2eafc3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
@@ -487,7 +487,6 @@ spec:
         matchLabels:
           gantry.rs/cluster: mq
           gantry.rs/component: broker
-          gantry.rs/group: "0"
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: gantry-system
@@ -2057,7 +2056,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 691db9efbc5ec1bd
+    gantry.rs/intent-hash: 7110a48d5562d8f1
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2151,6 +2150,22 @@ spec:
         namespace: default
         rocketmq_cluster: mq
         severity: warning
+    - alert: GantryDeletedUnread
+      annotations:
+        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used."
+        runbook: docs/troubleshooting.md#deletedunread
+        runbook_url: docs/troubleshooting.md#deletedunread
+        summary: >-
+          retention has deleted messages of {{ $labels.topic }} that {{ $labels.group }}
+          had not consumed; see gantry group describe {{ $labels.group }}
+      expr: >-
+        time() - max by (group, topic)
+        (last_over_time(gantry_broker_deleted_unread_timestamp_seconds{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[5m])) < 3600
+      for: 0s
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: critical
     - alert: GantryConsumerLag
       annotations:
         description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."

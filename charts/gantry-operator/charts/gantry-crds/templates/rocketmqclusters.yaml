@@ -663,7 +663,7 @@ spec:
                           rule: "!has(self.size) || !has(oldSelf.size) || (type(self.size) == int ? quantity('0').add(self.size) : quantity(self.size.replace('B', ''))).compareTo((type(oldSelf.size) == int ? quantity('0').add(oldSelf.size) : quantity(oldSelf.size.replace('B', '')))) >= 0"
                       diskFullPercent:
                         default: 85
-                        description: "The disk usage in percent, 50 to 94, above which old messages are deleted early; writes stop 5 points higher. Default: 85. Live."
+                        description: "The disk usage in percent, 50 to 94, above which `whenFull` applies; writes stop 5 points higher. Default: 85. Live."
                         format: int32
                         maximum: 94
                         minimum: 50
@@ -706,6 +706,13 @@ spec:
                           unless the feature is enabled. Live.
                         maxLength: 253
                         minLength: 1
+                        type: string
+                      whenFull:
+                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` keeps them, and rejects sends until there is space. Default: `DeleteOldest`. Live."
+                        enum:
+                        - DeleteOldest
+                        - RejectSends
+                        - null
                         type: string
                       whenScaled:
                         default: Retain
