@@ -92,6 +92,11 @@ pub fn copy_all(broker: &Broker, generation: RoleGeneration) -> Vec<Moved> {
         |group: &str| broker.clients.subscription(group, &retry_topic(group)).flatten().is_some();
 
     for (group, topic) in broker.clients.push_subscriptions() {
+        // A retry topic has no POP retry topics; `Source::topic` would return the topic itself.
+        if Source::of(&topic) != Source::Topic {
+            continue;
+        }
+
         let names = Source::RETRIES.map(|source| source.topic(&topic, &group));
         // A remoting consumer in POP mode reads both kinds.
         if names.iter().any(|name| broker.topics.get(name).is_some())
@@ -102,14 +107,18 @@ pub fn copy_all(broker: &Broker, generation: RoleGeneration) -> Vec<Moved> {
         }
     }
     for (group, topic) in broker.pop.subscriptions() {
-        if broker.pop.has_consumers(&topic, &group) && !reads_pull_retries(&group) {
-            let name = retry_topic(&group);
+        let name = retry_topic(&group);
+        let is_read = reads_pull_retries(&group) || broker.pop.has_consumers(&name, &group);
+        if broker.pop.has_consumers(&topic, &group) && !is_read {
             sources.insert((group, name, Reader::Pop));
         }
     }
 
     let mut moved = Vec::new();
     for (group, source, reader) in sources {
+        let is_target = reader == Reader::Pull && source == retry_topic(&group);
+        assert!(!is_target, "the retries of group {group} would be moved out of the topic that it reads");
+
         let mover = Mover { broker, generation, group: &group, reader };
         for queue in broker.store.queues_of(&source) {
             match mover.copy_queue(queue) {

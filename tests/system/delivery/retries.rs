@@ -2,6 +2,7 @@
 
 use protocol::bodies::heartbeat::ConsumeFromWhere;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::names::retry_topic;
 use protocol::properties::{self, names};
 use testkit::wait::until;
 use tests::group::{Group, Setup};
@@ -47,6 +48,31 @@ fn retries_of_a_popping_consumer_reach_its_pulling_successor() {
     let retried = until_received(|| wire.pull("G", "%RETRY%G", 0));
     assert_eq!((bodies(&retried), retried[0].attempts), (vec!["failed"], 1));
     assert_eq!(properties::get(&retried[0].properties, names::RETRY_TOPIC), Some(TOPIC));
+}
+
+#[test]
+fn retries_stay_in_the_topic_that_their_consumer_reads() {
+    let (_group, mut wire) = start();
+    wire.send("failed", "");
+    for group in ["Pulling", "Popping"] {
+        let failed = wire.consume(group);
+        wire.send_back(group, &failed[0], "1");
+        until_received(|| wire.pull("admin", &retry_topic(group), 0));
+    }
+
+    wire.leave("Popping");
+    let popped = wire.pop("Popping", &[("topic", "%RETRY%Popping")]);
+    assert_eq!(bodies(&popped), ["failed"]);
+
+    // When the retry of a later group has moved, the broker has looked at the others too.
+    let failed = wire.consume("Switching");
+    wire.send_back("Switching", &failed[0], "1");
+    wire.leave("Switching");
+    wire.pop("Switching", &[]);
+    until("a retry to move", || wire.start_offset("Switching", "%RETRY%Switching") == Some(1));
+
+    assert_eq!(wire.start_offset("Pulling", "%RETRY%Pulling"), Some(0));
+    assert_eq!(wire.start_offset("Popping", "%RETRY%Popping"), Some(0));
 }
 
 #[test]

@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use protocol::codes::RequestCode;
-use protocol::requests::NoFields;
+use protocol::requests::{Fields, NoFields};
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
+use tests::pending_messages::pop;
 use tests::server::Server;
 
+use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;
 use crate::failover::run::Run;
 use crate::failover::traffic::Load;
@@ -46,6 +48,12 @@ fn a_group_is_rolled_back_to_the_previous_release_replica_by_replica_and_upgrade
     let run = Run::with_load(&Setup { controllers: 3, ..Setup::default() }, Load::LIGHT);
     let first = run.group.broker(0);
     until("a few segments", || first.end() > 2 << 20);
+
+    // The previous release must pass over this record in the log, and leave its table alone.
+    let mut master = Connection::connect(&run.group.broker(run.settle()).addr()).unwrap();
+    let near_the_end =
+        Vec::from_iter(pop(TOPIC, "Late", "60000", "0").into_iter().chain([("initMode", "1")]));
+    master.call(RequestCode::POP_MESSAGE, &Fields(&near_the_end), b"").unwrap();
     until("a start time", || {
         first.store().join("config/subscriptions.jsonl").metadata().is_ok_and(|file| file.len() > 0)
     });
