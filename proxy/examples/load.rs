@@ -124,6 +124,7 @@ async fn drain(endpoint: &str, pid: u32, receivers: usize, messages: u64) -> Res
     let (started, ()) = tokio::try_join!(receive(&channel, "Backlog", "Backlog"), first)?;
     ensure!(ack(&channel, "Backlog", started).await?, "the first message was not acknowledged");
     let (mut done, mut receive_us, mut ack_us) = (0, 0, 0);
+    let mut ack_time = Duration::ZERO;
     while done < messages {
         let sends = stream::iter(0..ROUND).map(|number| send(&channel, "Backlog", number as u64));
         sends.buffer_unordered(64).try_collect::<()>().await?;
@@ -135,13 +136,20 @@ async fn drain(endpoint: &str, pid: u32, receivers: usize, messages: u64) -> Res
                 .extend(try_join_all(calls.map(|_| receive(&channel, "Backlog", "Backlog"))).await?.concat());
         }
         let between = cpu_us(pid)?;
+        let acks_began = Instant::now();
         let acks = stream::iter(received).map(|message| ack(&channel, "Backlog", vec![message]));
         ensure!(acks.buffer_unordered(64).try_all(async |is_ok| is_ok).await?, "an acknowledgement failed");
+        ack_time += acks_began.elapsed();
         (receive_us, ack_us) = (receive_us + between - before, ack_us + cpu_us(pid)? - between);
         done += ROUND as u64;
     }
     let each = |us: u64| (us as f64 / done as f64 * 10.0).round() / 10.0;
-    Ok(json!({"messages": done, "cpu_us_per_received": each(receive_us), "cpu_us_per_ack": each(ack_us)}))
+    Ok(json!({
+        "messages": done,
+        "cpu_us_per_received": each(receive_us),
+        "cpu_us_per_ack": each(ack_us),
+        "acks_per_second": (done as f64 / ack_time.as_secs_f64()).round(),
+    }))
 }
 
 async fn direct(broker: &str, pid: u32, seconds: u64) -> Result<Value> {
