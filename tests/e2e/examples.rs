@@ -17,7 +17,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// GiB for the first segment of each of thirty commit logs.
 const REPLACEMENTS: &[(&str, &str)] = &[
     ("  brokers:\n", "  brokers:\n    config: { mappedFileSizeCommitLog: 64MiB }\n"),
-    ("size: 500Gi, storageClassName: fast-ssd", "size: 100Gi"),
+    ("size: 500Gi\n      storageClassName: fast-ssd", "size: 100Gi"),
     (
         "requests: { cpu: \"2\", memory: 8Gi }, limits: { memory: 8Gi }",
         "requests: { cpu: 50m, memory: 64Mi }",
