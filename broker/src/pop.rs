@@ -3,7 +3,7 @@
 //! `docs/internals/decisions/0023-pop.md`.
 //!
 //! - [`queue_state`]: a group's progress in one queue; `subscription`: in one topic; [`state`]: all subscriptions;
-//!   `checkpoint`: their persistence in the commit log
+//!   `checkpoint`: their persistence in the commit log; `copied`: retry copies after the last checkpoint
 //! - [`pop_message`]: pop, peek and notification; `choose`: the order of queues; `response`: response encoding
 //! - [`polling`]: long polling; [`waiters`]: the table of suspended pops; [`maintenance`]: the background task
 //! - [`ack`]: acknowledgements and changes of the invisible time; [`revive`]: redelivery of expired messages
@@ -19,6 +19,7 @@ pub mod assignment;
 mod checkpoint;
 mod choose;
 pub mod config;
+mod copied;
 pub mod group_start;
 pub mod maintenance;
 pub mod modes;

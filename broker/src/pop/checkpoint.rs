@@ -47,6 +47,15 @@ pub enum Change {
     Gone,
 }
 
+/// The POP state that the checkpoints hold.
+#[derive(Default)]
+pub struct Saved {
+    pub states: BTreeMap<Key, QueueState>,
+    /// By topic and group, a physical offset before which the state reflects every retry copy. It is that of the
+    /// checkpoint before their last one, because a copy can be appended while the last one is being encoded.
+    pub complete_to: BTreeMap<(String, String), u64>,
+}
+
 /// Writes the checkpoints of one role generation.
 #[derive(Default)]
 pub struct Journal {
@@ -61,7 +70,7 @@ pub struct Journal {
 impl Journal {
     /// Loads the POP state from the last checkpoint. It is empty if retention has deleted the snapshot. Blocks on disk
     /// I/O.
-    pub fn open(store: &Store) -> io::Result<(Journal, BTreeMap<Key, QueueState>)> {
+    pub fn open(store: &Store) -> io::Result<(Journal, Saved)> {
         let Some(queue) = store.queue(PROGRESS_TOPIC, QUEUE) else { return Ok(Default::default()) };
         let Some(last) = queue.last_entry(true)? else { return Ok(Default::default()) };
         let (base, ..) = read(store, &last)?;
@@ -72,7 +81,9 @@ impl Journal {
             return Ok(Default::default());
         }
 
-        let mut states = BTreeMap::new();
+        let before_snapshot = first_entry(&queue, base.saturating_sub(1))?;
+        let mut previous = before_snapshot.map_or(0, |entry| entry.physical);
+        let mut saved = Saved::default();
         let mut text = Vec::new();
         for entry in entries {
             let (_, flags, piece) = read(store, &entry)?;
@@ -83,11 +94,15 @@ impl Journal {
             if flags & LAST != 0 {
                 let mut rows: Vec<Row> = serde_json::from_slice(&text)?;
                 rows.retain(|((topic, ..), _)| !store.is_dropped(topic, entry.physical));
-                rows.into_iter().for_each(|(key, change)| replay(&mut states, key, change));
+                for (key, change) in rows {
+                    saved.complete_to.insert((key.0.clone(), key.1.clone()), previous);
+                    replay(&mut saved.states, key, change);
+                }
+                previous = entry.physical;
             }
         }
 
-        Ok((Journal { base: Some(base), ..Journal::default() }, states))
+        Ok((Journal { base: Some(base), ..Journal::default() }, saved))
     }
 
     /// Returns whether the next checkpoint must be a snapshot.

@@ -18,7 +18,7 @@ use super::queue_state::InFlight;
 use super::response::after_attempts;
 use super::state::PopState;
 use super::subscription::{Slot, Subscription};
-use super::{PopContext, archived};
+use super::{PopContext, archived, copied};
 use crate::archive::cold::{self, Miss};
 use crate::reads::cursor::count_fitting;
 use crate::schedule::retry;
@@ -56,7 +56,7 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
             has_more |= slot.due_ms <= now_ms;
         }
         if moved > 0 {
-            // Without a checkpoint, a crash would copy them again.
+            // Keeps short what the next master must search for copies.
             pop_state.save_early(context, &subscription);
             context.pop.polling.wake(subscription.origin(), &subscription.group);
         }
@@ -238,6 +238,7 @@ impl Reviver<'_> {
             sys_flag: record.sys_flag & !SYS_TRANSACTION,
             store_host: self.context.address(),
             properties: &properties,
+            prepared_transaction_offset: copied::reference_to(record.physical_offset as u64),
             ..copy
         };
 

@@ -13,6 +13,7 @@ use store::RoleGeneration;
 use tracing::warn;
 
 use super::checkpoint::{Journal, Row};
+use super::copied;
 use super::subscription::{FAST_LOCK_TIMEOUT, Slot, Subscription};
 use super::waiters::Polling;
 use crate::clock::blocking;
@@ -124,7 +125,7 @@ impl PopState {
             times_checked: 0.into(),
         };
 
-        for ((topic, group, id), mut queue_state) in saved {
+        for ((topic, group, id), mut queue_state) in saved.states {
             let Some(queue) =
                 catalog.topics.get(&topic).and_then(|_| catalog.store.queue_or_create(&topic, id))
             else {
@@ -140,6 +141,13 @@ impl PopState {
                 .lock()
                 .slots
                 .insert(id, Slot::new(queue, queue_state, published));
+        }
+
+        for ((topic, group), since) in saved.complete_to {
+            let Some(subscription) = pop_state.get(&topic, &group) else { continue };
+            if let Err(e) = copied::complete(&catalog.store, &subscription, since) {
+                warn!(group, topic, "cannot read the last retries, some may be repeated: {e}");
+            }
         }
         pop_state
     }

@@ -30,6 +30,26 @@ fn unacknowledged_message_is_dead_lettered_and_a_suspended_delivery_does_not_cou
 }
 
 #[test]
+fn a_message_has_one_retry_wherever_the_log_of_the_next_master_ends() {
+    let mut fixture = Fixture::new(&[]);
+    fixture.fill(0..3);
+    for attempts in 0..2 {
+        assert_eq!(fixture.pop_ids(&request("G")), [0, 1, 2].map(|id| (id, attempts)));
+        assert!(fixture.save());
+        let popped = fixture.broker.store.written();
+        fixture.advance(INVISIBLE_MS);
+
+        for end in fixture.cuts(popped) {
+            let mut new = fixture.promote(end);
+            new.advance(1);
+            let mut retries = new.pop_ids(&request("G"));
+            retries.sort_unstable();
+            assert_eq!(retries, [0, 1, 2].map(|id| (id, attempts + 1)), "the log ends at {end}");
+        }
+    }
+}
+
+#[test]
 fn ack_is_repeatable_until_expiry_but_a_replaced_handle_is_invalid() {
     let mut fixture = Fixture::new(&[]);
     fixture.fill(0..1);
