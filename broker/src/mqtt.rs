@@ -4,6 +4,7 @@
 //! - No I/O: `change`: what the journal records; `state`: the result of all changes; `decide`: from requests to changes
 //! - `renamed`: sessions in a copy of the cluster; `places`: where the rows are in the journal
 //! - `journal`: appends and replay; `maintenance`: leases, expiry and compaction
+//! - `truncations`: where the log has lost its end; [`remote_sessions`]: what sessions of another group need of it
 //! - [`requests`] dispatches to `write`, `read`, `lease`, `queries`
 
 mod change;
@@ -15,11 +16,13 @@ pub mod metrics;
 mod places;
 mod queries;
 mod read;
+pub mod remote_sessions;
 mod renamed;
 pub mod requests;
 mod state;
 #[cfg(test)]
 mod tests;
+mod truncations;
 mod write;
 
 use std::sync::atomic::AtomicU64;
@@ -45,9 +48,25 @@ const SHORT_WAIT: Duration = Duration::from_millis(1);
 #[derive(Default)]
 pub struct Mqtt {
     cache: Mutex<Cache>,
+    /// Where the log may have lost its end.
+    pub(crate) truncations: truncations::StoredTruncations,
+    /// The last result of [`remote_sessions`].
+    remote_unread: Mutex<Unread>,
     lists: read::Lists,
     wills: AtomicU64,
     expired_leases: AtomicU64,
+}
+
+/// What persistent sessions have yet to read of this broker group's log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Unread {
+    /// The home group has not responded.
+    #[default]
+    Unknown,
+    /// The cluster has no other broker group.
+    Nothing,
+    /// The records from this physical offset on.
+    From(u64),
 }
 
 /// The state as the journal has it, for one role generation.
@@ -59,7 +78,13 @@ struct Cache {
 }
 
 impl Mqtt {
-    /// Returns the first physical offset that a persistent session will read in this broker group. May block on disk I/O.
+    /// Returns what the sessions that another broker group stores have yet to read in this one.
+    pub fn remote_unread(&self) -> Unread {
+        *self.remote_unread.lock()
+    }
+
+    /// Returns the first physical offset that a session in this broker group's journal will read here. May block on disk
+    /// I/O.
     ///
     /// # Errors
     /// The journal cannot be read.

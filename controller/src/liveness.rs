@@ -172,6 +172,7 @@ impl Liveness {
         let successors = if is_master { election::successors(self, view) } else { Vec::new() };
         let others =
             group.members.iter().filter(|(id, _)| **id != to.member && self.alive(view, **id).is_some());
+        let election = group.last_failover.as_ref().filter(|last| last.epoch == group.state.epoch);
 
         Assignment {
             incarnation: to.incarnation,
@@ -185,6 +186,7 @@ impl Liveness {
                 .filter_map(|id| self.alive(view, *id))
                 .any(|heartbeat| heartbeat.has_room),
             successors,
+            possible_loss: is_master && election.is_some_and(|election| election.possible_loss),
             peers: others.map(|(id, member)| (*id, member.address.clone())).collect(),
             group_time_ms: self.group_time_ms(view),
         }

@@ -309,7 +309,8 @@ impl Master for Writing<'_> {
         }
 
         checked.1 = Instant::now();
-        blocking(|| needed::log_start(self.broker)) > last.needed
+        // It moves back when a reader becomes known, such as the MQTT sessions of a home group that was down.
+        blocking(|| needed::log_start(self.broker)) != last.needed
     }
 
     fn closing(&self) -> Option<Closing> {

@@ -7,6 +7,7 @@ use tracing::warn;
 
 use super::View;
 use crate::broker::Broker;
+use crate::mqtt::Unread;
 use crate::pop;
 use crate::reads::cursor::first_entry;
 use crate::schedule::retention::first_pending;
@@ -41,6 +42,11 @@ fn first_needed(broker: &Broker) -> io::Result<u64> {
     // MQTT sessions read only from disk.
     let unread = broker.mqtt.first_unread(broker).map_err(|e| io::Error::other(e.remark))?;
     first = first.min(unread.unwrap_or(u64::MAX));
+    first = first.min(match broker.mqtt.remote_unread() {
+        Unread::Unknown => state.timeline.snapshots.last().map_or(0, |last| last.needed),
+        Unread::Nothing => u64::MAX,
+        Unread::From(physical) => physical,
+    });
 
     // An administrator may resume a discarded half message, which is read only from disk.
     if let Some(queue) = store.queue(CHECK_MAX_TIME_TOPIC, 0) {

@@ -116,12 +116,16 @@ fn install_deletions(
     drop_deleted(broker, dropped)
 }
 
+/// Returns whether the log comes from an archive that may lack its end, and no master has continued it yet.
+pub fn is_just_restored(broker: &Broker, log_end: u64) -> bool {
+    broker.archive.record.get().restored_end == Some(log_end)
+}
+
 /// On the first master after a restore, moves running consumers back to the restored offsets. They may be ahead of the
 /// restored log, and would skip the messages that get those offsets next. Blocks on disk I/O.
 pub fn reset_consumers_after_restore(broker: &Broker, log_end: u64) {
     let saved = broker.archive.record.get();
-    let until_ms =
-        if saved.restored_end == Some(log_end) { now_ms() + RESET_MS } else { saved.reset_until_ms };
+    let until_ms = if is_just_restored(broker, log_end) { now_ms() + RESET_MS } else { saved.reset_until_ms };
 
     if now_ms() < until_ms {
         let reset = broker.metadata.change(broker, |changes| {

@@ -48,7 +48,7 @@ pub fn dispatch(
         check_on_slave(caller.code)?;
     }
     if caller.code.is_mqtt_request() {
-        return crate::mqtt::requests::dispatch(broker, caller.code, frame.body);
+        return crate::mqtt::requests::dispatch(broker, caller.code, frame);
     }
 
     let request = Request { broker, peer, frame };

@@ -42,6 +42,9 @@ pub async fn run(broker: Arc<Broker>) {
     let mut is_failing = false;
     for tick in 0_u64.. {
         broker.mqtt.lists.drop_unused();
+        if broker.role.is_master() {
+            broker.mqtt.truncations.save(&broker);
+        }
         if !broker.role.is_master() || !journal::exists(&broker.store) {
             // Frees the state of a former master.
             let _ = broker.mqtt.with_state(&broker, |_, _| ());

@@ -9,7 +9,7 @@ use protocol::binary::Binary;
 use protocol::mqtt::names::{literal_prefix, matches, split_share, topic_of};
 use protocol::mqtt::{
     Backlog, ListRetained, ListSessions, Location, ReadFrom, RetainedPage, SessionKey, SessionPage,
-    SessionSummary, Status,
+    SessionSummary, Status, Truncations,
 };
 use store::{Entry, ReadError};
 
@@ -155,7 +155,7 @@ pub fn status(state: &State) -> Status {
 
 /// Returns what sessions have yet to read in a broker group. A shared subscription has consumer offsets instead of a
 /// position, and is listed as `TOPIC@GROUP`. Filters with a root wildcard read only the home group.
-pub fn backlog(state: &State, broker: &str) -> Backlog {
+pub fn backlog(state: &State, broker: &str, truncations: &Truncations) -> Backlog {
     let mut offsets = BTreeMap::new();
     let mut times = BTreeMap::<Cow<str>, i64>::new();
     for session in state.sessions() {
@@ -166,7 +166,8 @@ pub fn backlog(state: &State, broker: &str) -> Backlog {
         }));
 
         let unshared = session.state.subscriptions.iter().filter(|subscription| subscription.share.is_none());
-        let offset = first_unread(session, broker);
+        let rewritten_from = session.state.positions.rewritten_from(broker, truncations).unwrap_or(u64::MAX);
+        let offset = first_unread(session, broker).map(|offset| offset.min(rewritten_from));
         let since_ms = session.state.positions.since_ms;
         for topic in unshared.filter_map(|subscription| topic_of(&subscription.filter)) {
             match offset {

@@ -253,7 +253,7 @@ impl LongPoll for Poll {
         }
 
         self.unwatch(broker);
-        Some(result.map(|result| HandlerResult::bytes(result.to_bytes())))
+        Some(result.map(|result| respond(broker, &result)))
     }
 
     fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool {
@@ -272,12 +272,16 @@ impl LongPoll for Poll {
 
     fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
         self.unwatch(broker);
-        self.read(broker).map(|result| HandlerResult::bytes(result.to_bytes()))
+        self.read(broker).map(|result| respond(broker, &result))
     }
 }
 
+fn respond(broker: &Broker, result: &ReadResult) -> HandlerResult {
+    HandlerResult::fields_and_bytes(broker.mqtt.truncations.get(), result.to_bytes())
+}
+
 /// Returns the physical offset of the first record that was stored at a time or later.
-fn offset_at(store: &Store, queues: &[Arc<Queue>], ms: i64) -> Result<Option<u64>, ResponseError> {
+pub(super) fn offset_at(store: &Store, queues: &[Arc<Queue>], ms: i64) -> Result<Option<u64>, ResponseError> {
     let mut first = None;
     for queue in queues {
         let entry =

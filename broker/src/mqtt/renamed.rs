@@ -1,7 +1,7 @@
 //! Adapts a session to a copy of its cluster that has another name. The copy's logs have the same physical offsets, and
 //! its broker names end in the same numbers. No I/O.
 
-use protocol::mqtt::SessionState;
+use protocol::mqtt::{SessionState, TRUNCATION_PREFIX};
 
 /// Returns the state with the copy's broker names, or `None` if it needs no change. `home` is this broker's name.
 pub fn adapt(state: &SessionState, home: &str) -> Option<SessionState> {
@@ -17,8 +17,11 @@ pub fn adapt(state: &SessionState, home: &str) -> Option<SessionState> {
     let starts = adapted.subscriptions.iter_mut().map(|subscription| &mut subscription.start);
     let offsets = starts.chain([&mut adapted.positions]).flat_map(|positions| &mut positions.offsets);
     let in_flight = adapted.in_flight.iter_mut().map(|delivery| &mut delivery.broker);
-    for name in offsets.map(|(name, _)| name).chain(in_flight).filter(|name| split(name).0 == old_stem) {
-        name.replace_range(..old_stem.len(), new_stem);
+    for name in offsets.map(|(name, _)| name).chain(in_flight) {
+        let begin = if name.starts_with(TRUNCATION_PREFIX) { TRUNCATION_PREFIX.len() } else { 0 };
+        if split(&name[begin..]).0 == old_stem {
+            name.replace_range(begin..begin + old_stem.len(), new_stem);
+        }
     }
     Some(adapted)
 }

@@ -2,6 +2,8 @@
 
 use protocol::binary::Binary;
 use protocol::codes::RequestCode;
+use protocol::frame::FrameView;
+use protocol::mqtt::Truncations;
 
 use super::{lease, queries, read, write};
 use crate::broker::Broker;
@@ -13,7 +15,12 @@ use crate::connection::response::HandlerResult;
 ///
 /// # Errors
 /// The body is malformed, or the journal cannot be read or written.
-pub fn dispatch(broker: &Broker, code: RequestCode, body: &[u8]) -> Result<HandlerResult, ResponseError> {
+pub fn dispatch(
+    broker: &Broker,
+    code: RequestCode,
+    frame: &FrameView<'_>,
+) -> Result<HandlerResult, ResponseError> {
+    let body = frame.body;
     let mqtt = &broker.mqtt;
     match code {
         RequestCode::MQTT_WRITE => {
@@ -35,7 +42,11 @@ pub fn dispatch(broker: &Broker, code: RequestCode, body: &[u8]) -> Result<Handl
         }
         RequestCode::MQTT_BACKLOG => {
             let name: String = decode(body)?;
-            blocking(|| mqtt.query(broker, |state| queries::backlog(state, &name)))
+            let truncations = Truncations::parse(frame.header.ext.get(Truncations::FIELD).as_deref())
+                .ok_or_else(|| {
+                    ResponseError::invalid("the field truncations is not a list of TIME:OFFSET")
+                })?;
+            blocking(|| mqtt.query(broker, |state| queries::backlog(state, &name, &truncations)))
         }
         RequestCode::MQTT_STATUS => mqtt.query(broker, queries::status),
         other => Err(ResponseError::not_supported(other.name())),

@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::tables::topics::read_write_topic;
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
-/// running consumers continue from the stored offsets. Blocks on disk I/O.
+/// running consumers continue from the stored offsets, and MQTT sessions from that end. Blocks on disk I/O.
 ///
 /// # Errors
 /// Clamped offsets could not be persisted.
@@ -24,10 +24,15 @@ pub fn reconcile_with_log(broker: &Broker) -> io::Result<()> {
         restore_topics(broker);
     }
     let clamped = clamp_offsets(broker);
-    crate::archive::tables::reset_consumers_after_restore(broker, log_end);
 
     // The stored offsets lag behind running consumers, so these can be past the end of the log even if none was clamped.
-    if broker.may_lack_tail.swap(false, Ordering::SeqCst) || clamped > 0 {
+    let may_lack_tail =
+        broker.may_lack_tail.swap(false, Ordering::SeqCst) || clamped > 0 || is_lossy_election(broker);
+    let is_restored = crate::archive::tables::is_just_restored(broker, log_end);
+    broker.mqtt.truncations.begin_generation(broker, (may_lack_tail || is_restored).then_some(log_end));
+
+    crate::archive::tables::reset_consumers_after_restore(broker, log_end);
+    if may_lack_tail {
         broker.offsets.rewind_consumers(|topic| broker.topics.get(topic).is_some());
     }
     // In controller mode, the controllers decide when the mark is cleared.
@@ -44,6 +49,12 @@ pub fn reconcile_with_log(broker: &Broker) -> io::Result<()> {
     // skips it.
     broker.replicate_offsets();
     broker.persist_offsets()
+}
+
+/// Returns whether the controllers have elected this broker although it may lack messages, as in an unclean election.
+fn is_lossy_election(broker: &Broker) -> bool {
+    let assignment = broker.failover.as_ref().and_then(|failover| failover.assignment());
+    assignment.is_some_and(|assignment| assignment.possible_loss)
 }
 
 /// Clamps offsets that are past the end of their queue, which would skip the next messages. Returns how many there

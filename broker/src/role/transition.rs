@@ -25,6 +25,7 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::consumption::{exchange, retries, scan};
 use crate::metadata::apply;
+use crate::mqtt::remote_sessions;
 use crate::peers::Peers;
 use crate::pop;
 use crate::schedule::delays;
@@ -215,6 +216,10 @@ fn spawn_schedulers(
     let b = broker.clone();
     let scans = async move { scan::run(&b).await };
     schedulers.spawn_until("deleted-unread", stepped_down(), until_ended(ended.clone(), scans));
+
+    let b = broker.clone();
+    let sessions = async move { remote_sessions::run(&b, &Peers::new(b.client_options())).await };
+    schedulers.spawn_until("mqtt-remote-sessions", stepped_down(), until_ended(ended.clone(), sessions));
 
     schedulers
 }

@@ -9,7 +9,7 @@ use protocol::message::{self, Decoded};
 use protocol::names::PROGRESS_TOPIC;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use store::{Entry, Queue, RoleGeneration, Store};
+use store::{Batch, Entry, Queue, RoleGeneration, Store};
 
 use crate::reads::cursor::first_entry;
 use crate::replica::Replica;
@@ -118,13 +118,16 @@ pub fn begin<T: Progress>(
 /// # Errors
 /// The append fails.
 pub fn write<T: Progress>(replica: &Replica, generation: RoleGeneration, progress: &T) -> io::Result<()> {
+    append_internal(replica, generation, |batch| push(replica, batch, progress))
+}
+
+/// Adds a checkpoint record to a batch.
+pub(crate) fn push<T: Progress>(replica: &Replica, batch: &mut Batch, progress: &T) -> io::Result<()> {
     let queue = replica.system_queue(PROGRESS_TOPIC, T::QUEUE);
     let body = serde_json::to_vec(progress)?;
     let record = replica.internal_record(PROGRESS_TOPIC, T::QUEUE as i32, &body);
-    append_internal(replica, generation, |batch| {
-        batch.push(queue, &record, 0, std::iter::empty());
-        Ok(())
-    })
+    batch.push(queue, &record, 0, std::iter::empty());
+    Ok(())
 }
 
 /// Returns the physical offsets referenced by the records at or after `from`, sorted.

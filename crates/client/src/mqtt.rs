@@ -6,10 +6,11 @@ use protocol::binary::Binary;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::mqtt::names::property;
 use protocol::mqtt::{
-    Delete, InFlight, ListRetained, ListSessions, RetainedPage, SessionKey, SessionPage, SessionState,
-    SessionSummary, Status,
+    Delete, InFlight, ListRetained, ListSessions, Read, ReadFrom, RetainedPage, SessionKey, SessionPage,
+    SessionState, SessionSummary, Status, Truncations,
 };
 use protocol::requests::NoFields;
+use remoting::Response;
 
 use crate::admin::AdminError;
 use crate::broker::TIMEOUT;
@@ -126,18 +127,29 @@ pub async fn status(client: &Client) -> Result<Option<Status>, RequestError> {
 }
 
 /// Returns, for each topic that stored subscriptions name, where the slowest of their sessions will read in the log of
-/// `broker_name`. It is empty unless `client` is the master of the home group.
-pub async fn backlog(client: &Client, broker_name: &str) -> Result<protocol::mqtt::Backlog, RequestError> {
+/// `broker_name`, which has these truncations. It is empty unless `client` is the master of the home group.
+pub async fn backlog(
+    client: &Client,
+    broker_name: &str,
+    truncations: &Truncations,
+) -> Result<protocol::mqtt::Backlog, RequestError> {
     let call = Call { client, code: RequestCode::MQTT_BACKLOG, timeout: TIMEOUT };
-    let response = binary(call, &broker_name.to_owned().to_bytes()).await;
-    Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?.unwrap_or_default())
+    let response = call.send(truncations, &broker_name.to_owned().to_bytes()).await?;
+    Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, decode(&call, response))?.unwrap_or_default())
+}
+
+/// Returns where a master's log may have lost its end. Brokers without MQTT report nothing.
+pub async fn truncations(client: &Client) -> Result<Truncations, RequestError> {
+    let call = Call { client, code: RequestCode::MQTT_READ, timeout: TIMEOUT };
+    let response = call.send_checked(&NoFields, &Read::without_topics(ReadFrom::End).to_bytes()).await;
+    let response = none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?;
+
+    let field = response.as_ref().and_then(|response| response.field(Truncations::FIELD));
+    Truncations::parse(field.as_deref()).ok_or_else(|| call.unreadable("the field truncations is malformed"))
 }
 
 /// Reads records from a master's log, as a gateway does.
-pub async fn read(
-    client: &Client,
-    read: &protocol::mqtt::Read,
-) -> Result<protocol::mqtt::ReadResult, RequestError> {
+pub async fn read(client: &Client, read: &Read) -> Result<protocol::mqtt::ReadResult, RequestError> {
     binary(Call { client, code: RequestCode::MQTT_READ, timeout: TIMEOUT }, &read.to_bytes()).await
 }
 
@@ -291,7 +303,10 @@ impl Home {
 }
 
 async fn binary<T: Binary>(call: Call<'_>, body: &[u8]) -> Result<T, RequestError> {
-    let response = call.send(&NoFields, body).await?;
+    decode(&call, call.send(&NoFields, body).await?)
+}
+
+fn decode<T: Binary>(call: &Call<'_>, response: Response) -> Result<T, RequestError> {
     // A master reports whether the state that it returns is durable. Administrators need to see it either way, most of
     // all while a slave is down.
     let is_usable = match response.code {

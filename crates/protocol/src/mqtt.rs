@@ -3,12 +3,15 @@
 //!
 //! - [`names`]: topic names and filters, and the properties of a stored message
 //! - `state`: sessions and messages; `write`: MQTT_WRITE; `queries`: all other requests
+//! - `truncations`: positions in a log that has lost its end
 
 pub mod names;
 mod queries;
 mod state;
+mod truncations;
 mod write;
 
 pub use queries::*;
 pub use state::*;
+pub use truncations::*;
 pub use write::*;

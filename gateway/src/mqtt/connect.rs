@@ -329,6 +329,7 @@ async fn resume(
         let ends = reader::ends(gateway).await?;
         let starts = stored.iter_mut().map(|subscription| &mut subscription.start);
         reader::clamp(gateway, starts.chain([&mut state.positions]).collect(), &ends).await;
+        gateway.mqtt.hub.lock().forget_lost(&mut state);
         subscriptions.resume(stored, state.positions.clone(), ends)?;
     }
     Ok(state)

@@ -167,6 +167,10 @@ impl<'a> Deliveries<'a> {
         {
             return false;
         }
+        // Stored before any later delivery, or the next connection would move back again and repeat it.
+        if outbox.take_truncated() {
+            self.record_positions();
+        }
         if let Some(until) = throttle.receive_paused_until() {
             self.subscriptions.resume_if_drained();
             self.paused_until = Some(until).filter(|_| !outbox.is_empty() || !self.backlog.is_empty());

@@ -393,6 +393,6 @@ pub async fn call_for<T: Binary>(
     decode(&cluster.call_with_retry(broker, request, deadline).await?.body)
 }
 
-fn decode<T: Binary>(body: &[u8]) -> Result<T> {
+pub fn decode<T: Binary>(body: &[u8]) -> Result<T> {
     T::from_bytes(body).map_err(ResponseError::internal)
 }

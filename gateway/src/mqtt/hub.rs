@@ -4,11 +4,13 @@
 //! follow the group's *live* reader, so a message is read once for all. A subscriber that is behind is served by a
 //! *catch-up* read, which also serves every other subscriber whose cursor it reaches.
 
+mod truncation;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use protocol::message::Record;
-use protocol::mqtt::{Positions, Read, ReadFrom, Subscription};
+use protocol::mqtt::{Positions, Read, ReadFrom, Subscription, Truncations};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -39,6 +41,8 @@ struct Group {
     live_version: u64,
     /// The subscribers whose cursor is [`Cursor::Behind`] or [`Cursor::Since`].
     behind: BTreeSet<(Cursor, SubscriberId)>,
+    /// The truncations of its log. All cursors reflect them.
+    truncations: Truncations,
 }
 
 struct Subscriber {
@@ -50,7 +54,8 @@ struct Subscriber {
     resumed: Option<Positions>,
     /// The version of the topics that a read must have to cover its filters.
     version: u64,
-    /// Broker groups whose log was truncated, so that the offsets in `resumed` and in subscriptions no longer hold.
+    /// Broker groups whose log was truncated at an unknown offset, so that those in `resumed` and in subscriptions no
+    /// longer hold.
     truncated: Vec<usize>,
 }
 
@@ -82,6 +87,8 @@ pub struct Pass {
     pub from: ReadFrom,
     version: u64,
     known: Known,
+    /// The time of the last truncation that was known when it began.
+    truncated_ms: i64,
 }
 
 impl Hub {
@@ -95,16 +102,25 @@ impl Hub {
         if self.groups.iter().any(|group| *group.name == *name) {
             return None;
         }
-        let (changed, known, live, live_version, behind) = Default::default();
-        self.groups.push(Group { name: name.into(), changed, known, live, live_version, behind });
+        let (changed, known, live, live_version, behind, truncations) = Default::default();
+        self.groups.push(Group {
+            name: name.into(),
+            changed,
+            known,
+            live,
+            live_version,
+            behind,
+            truncations,
+        });
         let index = self.groups.len() - 1;
         (0..self.subscribers.len()).for_each(|id| self.place_at_start(id, index));
         Some((index, self.groups[index].changed.clone()))
     }
 
-    /// Returns the offset of a broker group's live reader.
-    pub fn live_offset(&self, name: &str) -> Option<u64> {
-        self.groups.iter().find(|group| *group.name == *name)?.live
+    /// Returns the offset of a broker group's live reader, and the truncations that it reflects.
+    pub fn live_offset(&self, name: &str) -> Option<(u64, Truncations)> {
+        let group = self.groups.iter().find(|group| *group.name == *name)?;
+        Some((group.live?, group.truncations.clone()))
     }
 
     pub fn add_subscriber(
@@ -253,6 +269,7 @@ impl Hub {
         match pass.from {
             ReadFrom::Offset { offset } => return offset,
             ReadFrom::End => {}
+            ReadFrom::Time { .. } if self.is_void(pass) => {}
             ReadFrom::Time { ms } => {
                 let waiting = self.covered(pass, Cursor::Since(ms), Cursor::Since(ms + 1));
                 waiting.into_iter().for_each(|id| self.place(id, pass.group, Cursor::Behind(from)));
@@ -272,7 +289,7 @@ impl Hub {
     ) -> usize {
         let (envelope, offset) =
             (Envelope::read(record.topic, record.properties), record.physical_offset as u64);
-        if envelope.is_copy {
+        if envelope.is_copy || self.is_void(pass) {
             return 0;
         }
         let mut matching = self.filters.matching(envelope.name, envelope.is_named);
@@ -285,7 +302,8 @@ impl Hub {
                 }
                 Cursor::Since(_) | Cursor::Paused(_) => false,
             };
-            let is_after = |start: &Positions| match start.offset(&self.groups[pass.group].name) {
+            let group = &self.groups[pass.group];
+            let is_after = |start: &Positions| match start.valid_offset(&group.name, &group.truncations) {
                 Some(start) if !subscriber.truncated.contains(&pass.group) => offset >= start,
                 _ => record.store_timestamp >= start.since_ms,
             };
@@ -319,6 +337,10 @@ impl Hub {
 
     /// Records that a read has delivered all records from `from` up to `next`.
     pub fn advance(&mut self, pass: &Pass, from: u64, next: u64) {
+        if self.is_void(pass) {
+            return;
+        }
+
         if pass.is_live {
             self.groups[pass.group].live = Some(next);
             if !self.groups[pass.group].behind.is_empty() {
@@ -331,22 +353,10 @@ impl Hub {
         }
     }
 
-    /// Handles a log that ends before `offset`. The subscribers from there on continue at a time.
-    pub fn on_truncated(&mut self, pass: &Pass, offset: u64, since_ms: i64) {
-        for id in 0..self.subscribers.len() {
-            if self.subscribers[id].is_some()
-                && self.offset(id, pass.group).is_some_and(|cursor| cursor >= offset)
-            {
-                self.place(id, pass.group, Cursor::Since(since_ms));
-                self.subscribers[id].iter_mut().for_each(|subscriber| subscriber.truncated.push(pass.group));
-            }
-        }
-        self.groups[pass.group].live.take_if(|live| *live >= offset);
-    }
-
     fn begin(&mut self, group: usize, is_live: bool, from: ReadFrom, wait_ms: u32) -> (Pass, Read) {
         let (read, known) = self.topics.request(self.groups[group].known, from, wait_ms, Instant::now());
-        (Pass { group, is_live, from, version: self.topics.version, known }, read)
+        let truncated_ms = self.groups[group].truncations.last_ms();
+        (Pass { group, is_live, from, version: self.topics.version, known, truncated_ms }, read)
     }
 
     /// Returns the subscribers in a range of cursors whose topics a read has.
@@ -371,6 +381,7 @@ impl Hub {
             start.offset(&self.groups[index].name).map_or(Cursor::Since(start.since_ms), Cursor::Behind);
         subscriber.cursors.push(cursor);
         self.place(id, index, cursor);
+        self.move_back(id, index);
     }
 
     /// Moves a cursor. One that is not behind the live reader joins it, if that reads the subscriber's topics.

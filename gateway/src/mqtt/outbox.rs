@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -59,6 +60,7 @@ pub struct Outbox {
     /// Notified when the queue becomes non-empty or has overflowed.
     pub changed: Notify,
     queue: Mutex<Queue>,
+    was_truncated: AtomicBool,
 }
 
 #[derive(Default)]
@@ -179,6 +181,25 @@ impl Outbox {
             .iter()
             .find(|delivery| matches!(delivery.source, Source::Log(from) if from == group));
         first.map(|delivery| delivery.message.location.offset)
+    }
+
+    /// Discards the deliveries that a broker group's log has lost from an offset on.
+    pub fn on_truncated(&self, group: usize, from: u64) {
+        let is_lost = |delivery: &Delivery| {
+            matches!(delivery.source, Source::Log(of) if of == group)
+                && delivery.message.location.offset >= from
+        };
+
+        let mut queue = self.queue.lock();
+        queue.deliveries.retain(|delivery| !is_lost(delivery));
+        queue.bytes = queue.deliveries.iter().map(|delivery| delivery.message.content.size()).sum();
+        self.was_truncated.store(true, Relaxed);
+        self.changed.notify_one();
+    }
+
+    /// Returns whether a log was truncated since the last call.
+    pub fn take_truncated(&self) -> bool {
+        self.was_truncated.load(Relaxed) && self.was_truncated.swap(false, Relaxed)
     }
 
     /// Discards all deliveries. Those of shared subscriptions go to other subscribers.

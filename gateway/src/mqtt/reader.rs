@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::tasks::Tasks;
+use frontend::cluster::server::Request;
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
@@ -13,7 +14,8 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use protocol::binary::Binary;
 use protocol::codes::RequestCode;
-use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult};
+use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult, Truncations};
+use protocol::requests::NoFields;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
@@ -74,44 +76,65 @@ pub async fn run_all(gateway: Arc<Gateway>) {
 pub async fn ends(gateway: &Gateway) -> Result<Positions, Rejection> {
     // Rounded, so that subscribers share their lookups by time.
     let since_ms = (now_ms() / 1000) * 1000 - CLOCK_SKEW_MS;
-    let (home, masters) = (gateway.mqtt.home.name(), gateway.cluster.masters());
-    let request =
-        Read { list: 0, known_topics: 0, topics: Vec::new(), from: ReadFrom::End, wait_ms: 0 }.to_bytes();
-    let end = async |broker: &str, time| match home::call_for(
-        &gateway.cluster,
-        broker,
-        RequestCode::MQTT_READ,
-        &request,
-        time,
-    )
-    .await?
-    {
-        ReadResult::Records { next, .. } => Ok(next),
+    let home = gateway.mqtt.home.name();
+    let masters = gateway.cluster.masters();
+
+    let request = Read::without_topics(ReadFrom::End);
+    let end = async |broker: &str, time| match read_log(gateway, broker, &request, time).await? {
+        // Most logs have no truncation, and an entry for that would only enlarge every subscription.
+        (ReadResult::Records { next, .. }, truncations) => {
+            Ok((next, Some(truncations).filter(|it| it.last_ms() > 0)))
+        }
         _ => Err(ResponseError::internal("the master did not return the end of its log")),
     };
     let others = masters.iter().filter(|(name, _)| **name != **home).map(async |(name, master)| {
         let read = async { if master.is_avoided() { None } else { end(name, CALL_TIMEOUT).await.ok() } };
-        let offset = timeout(HEDGE_DELAY, read).await.ok().flatten();
-        Some((name.clone(), offset.or_else(|| gateway.mqtt.hub.lock().live_offset(name))?))
+        let end = timeout(HEDGE_DELAY, read).await.ok().flatten();
+        let last_known =
+            || gateway.mqtt.hub.lock().live_offset(name).map(|(offset, known)| (offset, Some(known)));
+        Some((name.clone(), end.or_else(last_known)?))
     });
     let (at_home, others) = tokio::join!(end(home, gateway.config.send_timeout), join_all(others));
-    let offsets = [(home.to_string(), at_home.map_err(Rejection::unavailable)?)]
-        .into_iter()
-        .chain(others.into_iter().flatten());
-    Ok(Positions { offsets: offsets.collect(), since_ms })
+
+    let at_home = (home.to_string(), at_home.map_err(Rejection::unavailable)?);
+    let mut ends = Positions { offsets: Vec::with_capacity(masters.len()), since_ms };
+    for (broker, (offset, truncations)) in [at_home].into_iter().chain(others.into_iter().flatten()) {
+        ends.set(&broker, offset);
+        if let Some(truncations) = truncations {
+            ends.reflect(&broker, &truncations);
+        }
+    }
+    Ok(ends)
 }
 
-/// Moves the offsets that a log no longer reaches back to `ends`. They would skip the messages that get those offsets
-/// next. Only the home group's log is always as new as a session, because it stores the session.
+/// Sends a read to a master. The hub learns of the log's truncations before the caller can use any offset of the result.
+async fn read_log(
+    gateway: &Gateway,
+    broker: &str,
+    read: &Read,
+    time: Duration,
+) -> Result<(ReadResult, Truncations)> {
+    let request = Request { body: &read.to_bytes(), ..Request::new(RequestCode::MQTT_READ, &NoFields) };
+    let response = gateway.cluster.call_with_retry(broker, request, Instant::now() + time).await?;
+
+    let field = response.field(Truncations::FIELD);
+    let truncations = Truncations::parse(field.as_deref())
+        .ok_or_else(|| ResponseError::internal("the field truncations is malformed"))?;
+    if field.is_some() {
+        gateway.mqtt.hub.lock().apply_truncations(broker, &truncations);
+    }
+    Ok((home::decode(&response.body)?, truncations))
+}
+
+/// Moves the offsets that a log no longer reaches back to `ends`, for a master that reports no truncation. They would
+/// skip the messages that get those offsets next. The home group's log is always as new as the sessions that it stores.
 pub async fn clamp(gateway: &Gateway, mut all: Vec<&mut Positions>, ends: &Positions) {
-    for (broker, end) in ends.offsets.iter().filter(|(name, _)| **name != **gateway.mqtt.home.name()) {
+    for (broker, end) in ends.brokers().filter(|(name, _)| **name != **gateway.mqtt.home.name()) {
         let furthest = all.iter().filter_map(|positions| positions.offset(broker)).max();
         let Some(offset) = furthest.filter(|offset| offset > end) else { continue };
         // An end can also be outdated, or not yet confirmed by a new master.
-        let from = ReadFrom::Offset { offset };
-        let request = Read { list: 0, known_topics: 0, topics: Vec::new(), from, wait_ms: 0 }.to_bytes();
-        let result = home::call_for(&gateway.cluster, broker, RequestCode::MQTT_READ, &request, HEDGE_DELAY);
-        if let Ok(ReadResult::Truncated) = result.await {
+        let request = Read::without_topics(ReadFrom::Offset { offset });
+        if let Ok((ReadResult::Truncated, _)) = read_log(gateway, broker, &request, HEDGE_DELAY).await {
             let ahead = all.iter_mut().filter(|positions| positions.offset(broker) > Some(*end));
             ahead.for_each(|positions| positions.set(broker, *end));
         }
@@ -182,19 +205,17 @@ impl Reader {
         while cluster.master(&self.broker).is_none() {
             sleep(LONG_POLL).await;
         }
-        home::call_for(
-            cluster,
-            &self.broker,
-            RequestCode::MQTT_READ,
-            &read.to_bytes(),
-            LONG_POLL + 2 * CALL_TIMEOUT,
-        )
-        .await
+        let (result, _) = read_log(&self.gateway, &self.broker, read, LONG_POLL + 2 * CALL_TIMEOUT).await?;
+        Ok(result)
     }
 
     /// Returns false after a failure. `complete_ms` is when the log last had everything up to the read's offset.
     async fn on_response(&self, pass: &Pass, response: Result<ReadResult>, complete_ms: i64) -> bool {
         let hub = &self.gateway.mqtt.hub;
+        if response.is_ok() && hub.lock().is_void(pass) {
+            return true;
+        }
+
         let result = match (response, pass.from) {
             (Ok(ReadResult::Records { from, next, records }), _) => {
                 self.deliver(pass, from, next, &records).await

@@ -192,3 +192,40 @@ fn sessions_continue_in_a_copy_with_another_name_and_in_a_store_that_was_restore
     [&names, &broker].iter().for_each(|server| server.start_and_wait());
     unfinished.assert_continues(&Gateway::start(&names.addr(), &[]));
 }
+
+#[test]
+fn a_new_replica_of_another_broker_group_has_what_an_offline_session_has_yet_to_read() {
+    let storage = Storage::directory();
+    let segment = SEGMENT_BYTES.to_string();
+    let config = &[("mappedFileSizeCommitLog", segment.as_str()), ("maxMessageSize", "64KiB")];
+    let manifest = |replicas| {
+        let cluster = Options { groups: 2, replicas, config, ..Options::default() }.manifest("mqtt");
+        format!("{cluster}  archive: {{ url: \"{}\", interval: 1s }}\n", storage.url())
+    };
+    let cluster = Cluster::from_manifest(&manifest(1));
+    until("the second master", || cluster.routed_master(1));
+    let Fixture { gateway, mut cluster } = Fixture::with_cluster(cluster, &[]);
+
+    let mut producer = Connection::connect(&cluster.broker(1)).unwrap();
+    let mut send =
+        |topic, size| assert_eq!(ledger::send(&mut producer, topic, 0, 0, size).unwrap().code.0, 0);
+    (0..10).for_each(|_| send("other", 60_000));
+    let mut reader = Client::resume(gateway.mqtt, persistent("reader")).0;
+    assert_eq!(reader.subscribe("t", 1), 1);
+    reader.disconnect();
+    let unread = bounds(&cluster.broker(1)).unwrap().1;
+    send("t", 100);
+    (0..15).for_each(|_| send("other", 60_000));
+
+    until("a snapshot that needs no old segment, and packs beyond the message", || {
+        let timeline = &storage.state_of("mqtt-broker-1").timeline;
+        timeline.packed_end() > unread + SEGMENT_BYTES
+            && timeline.snapshots.last().is_some_and(|last| last.needed >= SEGMENT_BYTES)
+    });
+    cluster.edit(&manifest(2));
+    cluster.wait_ready(&cluster.member(1, 1));
+    let (begin, _) = until("the replica's log", || {
+        bounds(&cluster.member_addr(1, 1)).ok().filter(|(_, end)| *end > unread)
+    });
+    assert!((1..=unread).contains(&begin), "its log begins at {begin}, and the session is at {unread}");
+}

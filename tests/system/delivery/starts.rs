@@ -4,22 +4,22 @@ use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
 
+use protocol::bodies::controller_status::ControllerCommand;
 use protocol::bodies::heartbeat::ConsumeFromWhere;
 use protocol::codes::{RequestCode, ResponseCode};
 use rustix::process::Signal;
 use testkit::wait::until;
 use tests::cluster::Cluster;
-use tests::group::{Group, Setup};
+use tests::group::{Group, NAME, Setup};
 use tests::ledger::pull;
 use tests::options::Options;
 use tests::pending_messages::message;
 
 use super::wire::{TOPIC, Wire, bodies, quick_manifest};
+use crate::failover::damage::OTHER_BOOT;
 
 /// No message counts as being in memory, as on a broker that has stored much since.
 const BUSY: &[(&str, &str)] = &[("accessMessageInMemoryMaxRatio", "0")];
-/// `doubt.json` of a store that was running when its machine went down.
-const OTHER_BOOT: &str = r#"{"bootId":"another boot","safe":false,"doubtful":false}"#;
 
 /// Waits until a master knows that the consumer groups are not new.
 fn wait_for_start_times(master: &mut Wire, groups: &[&str]) {
@@ -168,4 +168,30 @@ fn a_running_consumer_returns_to_its_stored_offset_after_a_power_loss() {
     master.start_and_wait();
     let pulled = Wire::to(&master.addr()).pull("G", TOPIC, 3);
     assert_eq!(bodies(&pulled), ["c"], "a crash of the process alone moves no consumer");
+}
+
+#[test]
+fn a_running_consumer_returns_to_its_stored_offset_after_an_unclean_election() {
+    let controller_config = &[("uncleanElection", "Manual")];
+    let group = Group::start(&Setup { members: 2, controller_config, ..Setup::default() });
+    let master = group.wait_healthy();
+    let outdated = group.next(master);
+    let mut wire = Wire::to(&group.broker(master).addr());
+    wire.send("replicated", "");
+    wire.commit("G", 1);
+    group.assert_logs_identical();
+
+    assert!(group.broker(outdated).stop());
+    group.wait_for("the master to be alone", |status| status.writable && status.state.set.len() == 1);
+    ["lost", "lost too"].iter().for_each(|body| _ = wire.send(body, ""));
+    group.broker(master).kill();
+    group.broker(outdated).start();
+    let elect = ControllerCommand::ElectUnclean { group: NAME.to_owned(), member: outdated as u32 };
+    until("the election", || group.quorum.order(&elect).is_ok());
+    group.broker(outdated).wait_ready();
+
+    let mut wire = Wire::to(&group.broker(outdated).addr());
+    ["a", "b", "c"].iter().for_each(|body| _ = wire.send(body, ""));
+    let pulled = pull(&mut wire.0, "G", TOPIC, 0, 3, 0).unwrap();
+    assert_eq!((pulled.code, pulled.number("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, 1));
 }

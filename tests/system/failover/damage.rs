@@ -8,6 +8,9 @@ use serde_json::Value;
 use testkit::wait::until;
 use tests::server::Server;
 
+/// `doubt.json` of a store that was running when its machine went down.
+pub const OTHER_BOOT: &str = r#"{"bootId":"another boot","safe":false,"doubtful":false}"#;
+
 const STORE_ACCESS: &str = "the test's store files are accessible";
 
 /// Kills brokers as a power cut would: they restart with a new boot id and without their unflushed data.

@@ -1,11 +1,16 @@
-//! Tests MQTT clients while the master of one broker group is frozen.
+//! Tests MQTT clients while the master of one broker group is frozen, and after it has lost the end of its log.
+
+use std::fs;
+use std::process::Command;
 
 use mqtt_proto::v5::Packet;
 use rustix::process::Signal;
 use testkit::wait::until;
+use tests::command::output;
 use tests::connection::Connection;
 use tests::process::Process;
 
+use crate::failover::damage::OTHER_BOOT;
 use crate::mqtt::client::{Client, at_qos_0, bytes, message, numbered, persistent, subscription};
 use crate::mqtt::fixture::Fixture;
 
@@ -74,4 +79,45 @@ fn new_messages_of_a_broker_group_that_returns_do_not_overtake_its_repeats() {
     frozen.signal(Signal::CONT);
     produce(12);
     assert_eq!([(); 3].map(|()| second.receive().payload.len()), [10, 11, 12]);
+}
+
+#[test]
+fn a_session_gets_the_messages_that_replace_the_lost_end_of_a_log_once() {
+    let mut fixture = Fixture::pair(&[("mqttHomeGroup", "mqtt-broker-0")]).fixture;
+    let produce = |fixture: &Fixture, size| {
+        let mut producer = Connection::connect(&fixture.cluster.broker(1)).unwrap();
+        assert_eq!(tests::ledger::send(&mut producer, "t", 0, 0, size).unwrap().code.0, 0);
+    };
+    let resume = |fixture: &Fixture| Client::resume(fixture.gateway.mqtt, persistent("reader")).0;
+    let mut reader = resume(&fixture);
+    reader.subscribe("t", 1);
+    produce(&fixture, 10);
+    assert_eq!(reader.receive().payload.len(), 10);
+
+    let store = fixture.cluster.data().join(fixture.cluster.broker_member(1)).join("store");
+    let flushed = store.with_file_name("flushed");
+    let frozen = freeze(&fixture, 1);
+    output(Command::new("cp").arg("-a").args([&store, &flushed]));
+    frozen.signal(Signal::CONT);
+    produce(&fixture, 2000);
+    assert_eq!(reader.peek().payload.len(), 2000);
+    reader.disconnect();
+
+    // After the power loss, the log grows past the session's position. A later master must still know of the loss.
+    fixture.gateway.kill();
+    assert!(fixture.cluster.stop());
+    fs::remove_dir_all(&store).unwrap();
+    fs::rename(&flushed, &store).unwrap();
+    fs::write(store.join("doubt.json"), OTHER_BOOT).unwrap();
+    fixture.cluster.restart();
+    [11, 3000, 12].into_iter().for_each(|size| produce(&fixture, size));
+    assert!(fixture.cluster.stop());
+    fixture.cluster.restart();
+
+    fixture.gateway.start_and_wait();
+    let mut reader = resume(&fixture);
+    [11, 3000, 12].into_iter().for_each(|size| assert_eq!(reader.receive().payload.len(), size));
+    reader.disconnect();
+    produce(&fixture, 13);
+    assert_eq!(resume(&fixture).receive().payload.len(), 13);
 }

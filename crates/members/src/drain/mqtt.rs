@@ -5,7 +5,7 @@ use client::message::each_record;
 use client::{Client, mqtt};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::mqtt::names::{DEFAULT_TOPIC, SHARE_GROUP_PREFIX};
-use protocol::mqtt::{Read, ReadFrom, ReadResult};
+use protocol::mqtt::{Backlog, Read, ReadFrom, ReadResult};
 
 use super::remaining::{Idle, Snapshot};
 use super::{QueryError, try_join_limited};
@@ -32,9 +32,7 @@ pub(super) async fn add_readers(
     snapshot.groups.retain(|group| !is_mqtt_share(group));
     snapshot.readers.values_mut().for_each(|groups| groups.retain(|group| !is_mqtt_share(group)));
     let mut positions = Vec::new();
-    for (topic, from) in
-        try_join_limited(others.iter().map(|other| mqtt::backlog(other, name))).await?.concat()
-    {
+    for (topic, from) in backlog(name, master, others).await? {
         match topic.split_once('@') {
             Some((topic, share)) => {
                 snapshot.groups.insert(share.to_owned());
@@ -66,9 +64,7 @@ pub(crate) async fn oldest_unread(
     topics: &[&String],
 ) -> Result<Vec<(String, i64)>, QueryError> {
     let mut oldest = Vec::new();
-    for (topic, from) in
-        try_join_limited(masters.iter().map(|home| mqtt::backlog(home, name))).await?.concat()
-    {
+    for (topic, from) in backlog(name, master, masters).await? {
         if topics.contains(&&topic) {
             let records = unread(master, &topic, from).await?;
             // A message that cannot be decoded counts as the oldest.
@@ -78,6 +74,12 @@ pub(crate) async fn oldest_unread(
         }
     }
     Ok(oldest)
+}
+
+/// Returns where the sessions that any of `homes` stores will read in the broker group `name`.
+async fn backlog(name: &str, master: &Client, homes: &[Client]) -> Result<Backlog, QueryError> {
+    let truncations = mqtt::truncations(master).await?;
+    Ok(try_join_limited(homes.iter().map(|home| mqtt::backlog(home, name, &truncations))).await?.concat())
 }
 
 /// Returns the first of a topic's records from a position on. It is empty only if there is none.

@@ -138,6 +138,8 @@ pub struct Assignment {
     pub successors: Vec<MemberId>,
     /// For a master: a successor has free disk space, so the master does not delete messages before they expire.
     pub successor_has_room: bool,
+    /// For a master: it may lack messages that an earlier master has delivered.
+    pub possible_loss: bool,
     /// The addresses of the other members that are alive.
     pub peers: BTreeMap<MemberId, String>,
     /// The time on which most clocks of the group and its controller agree, ms since 1970.

@@ -151,6 +151,13 @@ crate::binary_types! {
     }
 }
 
+impl Read {
+    /// Returns a read that finds no records, and so only reports on the log.
+    pub fn without_topics(from: ReadFrom) -> Read {
+        Read { list: 0, known_topics: 0, topics: Vec::new(), from, wait_ms: 0 }
+    }
+}
+
 /// The body of MQTT_FETCH (19064). Responds with a `Vec<Option<Box<[u8]>>>`: the records at the first of these
 /// locations, at least one. `None` stands for a record that has been deleted.
 pub type Fetch = Vec<Location>;

@@ -37,7 +37,7 @@ crate::binary_types! {
     /// A place in the log of every broker group.
     #[derive(Default)]
     pub struct Positions {
-        /// Physical offsets by broker name.
+        /// Physical offsets by broker name, and entries with [`super::TRUNCATION_PREFIX`].
         pub offsets: Vec<(String, u64)>,
         /// For all other broker groups: a time in milliseconds since the Unix epoch.
         pub since_ms: i64,

@@ -133,6 +133,46 @@ impl Model {
 }
 
 #[test]
+fn sessions_get_the_records_that_replace_a_lost_end_once() {
+    let sessions = (0..4).map(|_| Session::default()).collect();
+    let mut model = Model { hub: Hub::new(0), log: Vec::new(), sessions, reads: Default::default() };
+    let [online, offline, slow, late] = [0, 1, 2, 3];
+    let settle = |model: &mut Model, sessions: &[usize]| {
+        for _ in 0..20 {
+            (0..3).for_each(|reader| model.read(reader, 100));
+            sessions.iter().for_each(|session| model.receive(*session, 100));
+        }
+    };
+    let join = |model: &mut Model, session| {
+        model.connect(session);
+        model.subscribe(session, "t0");
+    };
+
+    model.hub.add_group(BROKER);
+    [online, offline, slow].into_iter().for_each(|session| join(&mut model, session));
+    model.log.extend(["t0"; 3]);
+    settle(&mut model, &[online, offline]);
+    join(&mut model, late);
+    model.disconnect(offline);
+    model.read(0, 100);
+    assert!(model.reads[0].is_some(), "a read of the old log is in progress");
+
+    // The log loses two records, and grows past its old end before the gateway reads it.
+    let mut truncations = Truncations::default();
+    truncations.push(1, 10);
+    model.log.push("t0");
+    model.hub.apply_truncations(BROKER, &truncations);
+    for _ in 0..2 {
+        (0..4).for_each(|session| model.connect(session));
+        settle(&mut model, &[online, offline, slow, late]);
+        (0..4).for_each(|session| model.disconnect(session));
+    }
+
+    let received = Vec::from_iter(model.sessions.iter().map(|session| &session.received[..]));
+    assert_eq!(received, [&[0, 1, 2, 1, 2, 3][..], &[0, 1, 2, 1, 2, 3], &[0, 1, 2, 3], &[1, 2, 3]]);
+}
+
+#[test]
 fn every_session_gets_each_message_of_its_subscriptions_once_and_in_order() {
     Seeds::new(0..100, 10_000).run(|seed| {
         let sessions = (0..4).map(|_| Session::default()).collect();
