@@ -315,7 +315,13 @@ impl MasterState {
                 backlogs.insert(name.clone(), Backlog { queues, timers, offsets: BTreeMap::new() });
             }
         }
-        for (key, offsets) in replica::offsets(&self.client).await? {
+
+        // A consumer that ran only briefly has a start time but no offsets.
+        let started = replica::subscriptions(&self.client).await?.unwrap_or_default().into_keys();
+        let is_application =
+            |key: &String| key.split_once('@').is_some_and(|(_, group)| !is_system_group(group));
+        let started = started.filter(is_application).map(|key| (key, BTreeMap::new()));
+        for (key, offsets) in started.chain(replica::offsets(&self.client).await?) {
             if let Some((topic, group)) = key.split_once('@')
                 && let Some(backlog) = backlogs.get_mut(topic)
             {

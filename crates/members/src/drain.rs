@@ -73,6 +73,7 @@ pub(crate) async fn inspect(
     let others = open_all(connections, &draining.other_masters).await?;
     let begin = replica::log_bounds(&master).await?.end;
     let mut snapshot = take_snapshot(master.clone(), others.clone()).await?;
+    snapshot.without_readers = snapshot.topics_without_group();
     mqtt::add_readers(&mut snapshot, (&draining.master.name, &master), &others).await?;
     broadcasts::add_offsets(&mut snapshot, &draining.master.name, &master).await?;
     let log_grew = replica::log_bounds(&master).await?.end != begin;

@@ -448,6 +448,8 @@ pub struct ExclusiveMetadata {
 
 /// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.
 pub const MQTT_SESSIONS: &str = "MQTT sessions";
+/// A drain lists a topic that no consumer group reads as an [`IdleGroup`], with this before the topic's name.
+pub const UNREAD_TOPIC_PREFIX: &str = "topic ";
 /// The name of an [`IdleGroup`] starts with this if it is a shared MQTT subscription.
 pub(crate) const MQTT_SHARE_PREFIX: &str = "mqtt-share-";
 

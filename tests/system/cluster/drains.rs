@@ -44,7 +44,10 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
         Observation::Known(facts) => facts,
         Observation::Unknown => panic!("the brokers answer"),
     };
-    assert_eq!(drain_status(), ObservedDrain::default(), "no consumers, and routes are still writable");
+    let unread = drain_status();
+    let idle = Vec::from_iter(unread.idle.iter().map(|idle| (idle.name.as_str(), idle.remaining)));
+    assert_eq!(idle, [("topic Held", 5)], "its first consumer group may want all messages");
+    assert_eq!((unread.remaining, unread.routes_are_read_only), (0, false));
 
     // This consumer is connected only to the other broker group and has never consumed from this one.
     let reader = connect(&cluster.broker(1));
@@ -90,6 +93,16 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
     let facts = client.drain(&DrainTarget { master: elsewhere, ..draining });
     assert_eq!(facts, Observation::Unknown, "another broker has the address");
+}
+
+#[test]
+fn fewer_queues_wait_for_a_consumer_group_that_has_started_but_never_committed() {
+    let cluster = Cluster::start("homes", &Options { groups: 2, ..Options::default() });
+    let mut broker = Connection::connect(&cluster.broker(0)).expect("the broker serves");
+    assert!(Ledger::default().send(&mut broker, TOPIC, 3, 100).expect("the broker answers"));
+    drop(connect(&cluster.broker(0)));
+
+    assert_eq!(BlockingMembers::new().passed_queues(&cluster, READERS), Some(Vec::new()));
 }
 
 #[test]
@@ -289,7 +302,7 @@ fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group(
     gateway.kill();
     [0, 0].into_iter().for_each(send);
     until_idle(&["MQTT sessions", "mqtt-share-x-"]);
-    let passed = client.queues_that_mqtt_sessions_have_passed(&cluster);
+    let passed = client.passed_queues(&cluster, "MQTT sessions").expect("the sessions count");
     assert!(
         !passed.contains(&0) && passed.contains(&3),
         "lowering the number of queues waits too: {passed:?}"
@@ -350,8 +363,9 @@ impl BlockingMembers {
         self.runtime.block_on(self.members.drain(draining))
     }
 
-    /// Returns which queues of broker group 0 a resource could remove, as far as MQTT sessions are concerned.
-    fn queues_that_mqtt_sessions_have_passed(&self, cluster: &Cluster) -> Vec<i32> {
+    /// Returns which queues of broker group 0 a resource could remove, as far as one reader is concerned. Returns `None` if
+    /// it does not wait for that reader.
+    fn passed_queues(&self, cluster: &Cluster, reader: &str) -> Option<Vec<i32>> {
         let resource = format!(
             "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQTopic, metadata: {{ name: held }}, \
              spec: {{ clusterRef: {{ name: homes }}, topicName: {TOPIC}, readQueues: 1, writeQueues: 1 }} }}"
@@ -374,7 +388,7 @@ impl BlockingMembers {
         ));
 
         let backlog = &input.masters[0].tables.as_ref().unwrap().backlogs[TOPIC];
-        backlog.offsets["MQTT sessions"].keys().copied().collect()
+        Some(backlog.offsets.get(reader)?.keys().copied().collect())
     }
 }
 

@@ -31,8 +31,15 @@ pub(super) async fn add_readers(
     // Only the home group knows which shared subscriptions read another broker group. Its own are removed with it.
     snapshot.groups.retain(|group| !is_mqtt_share(group));
     snapshot.readers.values_mut().for_each(|groups| groups.retain(|group| !is_mqtt_share(group)));
+
+    // What MQTT clients publish is for the subscribers of that moment.
+    if let Some(status) = mqtt::status(master).await?.filter(|status| status.is_home) {
+        snapshot.without_readers.retain(|topic| topic != DEFAULT_TOPIC && !status.topics.contains(topic));
+    }
+
     let mut positions = Vec::new();
     for (topic, from) in backlog(name, master, others).await? {
+        snapshot.without_readers.remove(topic.split_once('@').map_or(&*topic, |(topic, _)| topic));
         match topic.split_once('@') {
             Some((topic, share)) => {
                 snapshot.groups.insert(share.to_owned());

@@ -23,11 +23,12 @@
 //! | `rmq_sys_*`, except Gantry's own | everything, because the readers are unknown |
 //! | the broker's internal records | nothing |
 //!
-//! All persistent MQTT sessions count as one idle group, from the position of the slowest one.
+//! All persistent MQTT sessions count as one idle group, from the position of the slowest one. So does the future reader
+//! of each topic in [`Snapshot::without_readers`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use planner::observed::MQTT_SESSIONS;
+use planner::observed::{MQTT_SESSIONS, UNREAD_TOPIC_PREFIX};
 use protocol::names::{self, HALF_READER};
 use protocol::pop;
 
@@ -49,6 +50,8 @@ pub(crate) struct Snapshot {
     pub(crate) unread_lite: BTreeMap<String, u64>,
     /// The topics with messages that a persistent MQTT session has yet to read.
     pub(crate) unread_mqtt: Vec<(String, Idle)>,
+    /// The topics whose messages wait for their first reader, such as a JMS queue that has had no consumer.
+    pub(crate) without_readers: BTreeSet<String>,
     /// The delivery offset of each delay level.
     pub(crate) delay_offsets: BTreeMap<i32, i64>,
     /// The number of timer messages that are not due yet.
@@ -104,6 +107,19 @@ impl Snapshot {
     /// Records that a group subscribes to a topic or has offsets on it.
     pub(crate) fn add_reader(&mut self, topic: &str, group: &str) {
         self.readers.entry(topic.to_owned()).or_default().insert(group.to_owned());
+    }
+
+    /// Returns the topics of applications that no consumer group is expected to read.
+    pub(crate) fn topics_without_group(&self) -> BTreeSet<String> {
+        // A reply is of use only to the client that waits for it.
+        let is_for_applications = |topic: &str| {
+            !names::is_system_topic(topic)
+                && !names::is_group_topic(topic)
+                && !topic.ends_with(names::REPLY_SUFFIX)
+        };
+
+        let topics = self.topics.keys().filter(|topic| is_for_applications(topic));
+        topics.filter(|topic| self.expected_readers(topic).is_empty()).cloned().collect()
     }
 
     /// Returns the groups that are expected to read a topic.
@@ -203,6 +219,13 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         idle.consumed = idle.consumed.wrapping_add(*consumed);
         lags.push((*remaining, format!("{MQTT_SESSIONS} on {topic}: at least {remaining}")));
     }
+    for (name, topic) in snapshot.topics.iter().filter(|(name, _)| snapshot.without_readers.contains(*name)) {
+        if let remaining @ 1.. = lag(topic, |_| None) {
+            outstanding.idle.insert(format!("{UNREAD_TOPIC_PREFIX}{name}"), Idle { remaining, consumed: 0 });
+            lags.push((remaining, format!("{name}: {remaining}, no consumer group")));
+        }
+    }
+
     lags.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
     outstanding.top_lags = lags.into_iter().take(TOP_LAGS).map(|(_, text)| text).collect();
     outstanding
@@ -435,6 +458,15 @@ mod tests {
             let counts = outstanding(&found);
             let idle_sum: u64 = counts.idle.values().map(|idle| idle.remaining).sum();
             assert_eq!((counts.remaining, idle_sum), (remaining, idle), "{name}");
+        }
+    }
+
+    #[test]
+    fn only_a_topic_of_applications_waits_for_its_first_consumer_group() {
+        let waits = |topic, group| !snapshot(topic, &[(0, 5)], group, &[]).topics_without_group().is_empty();
+        assert_eq!([waits("T", "g"), waits("T", "TOOLS_CONSUMER")], [false, true]);
+        for topic in [names::TRACE_TOPIC, names::HALF_TOPIC, "%DLQ%g", "%RETRY%g", "Cluster_REPLY_TOPIC"] {
+            assert!(!waits(topic, "TOOLS_CONSUMER"), "{topic}");
         }
     }
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
 
-use crate::observed::{IdleGroup, MQTT_SESSIONS, MQTT_SHARE_PREFIX, Observation, ObservedDrain};
+use crate::observed::{
+    IdleGroup, MQTT_SESSIONS, MQTT_SHARE_PREFIX, Observation, ObservedDrain, UNREAD_TOPIC_PREFIX,
+};
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
 const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -192,6 +194,10 @@ fn unread_idle(IdleGroup { name, remaining, .. }: &IdleGroup) -> String {
              within a minute. Connect the others, delete their sessions with gantry mqtt, let them expire, or set \
              scaleIn.idleGroups to Drop"
         ),
+        _ if name.starts_with(UNREAD_TOPIC_PREFIX) => format!(
+            "{name} has {remaining} messages and no consumer group; consume them from the first offset, delete the \
+             topic, let them expire, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter"
+        ),
         _ if name.starts_with(MQTT_SHARE_PREFIX) => format!(
             "the shared MQTT subscription {name} has {remaining} messages to read and no clients; connect one, delete \
              its sessions with gantry mqtt, let them expire, or set scaleIn.idleGroups to Drop"
@@ -336,6 +342,13 @@ mod tests {
             decide(&Drain { idle_groups: IdleGroups::Drop, ignore_idle_after, ..blocked }),
             Progress::Drained
         );
+    }
+
+    #[test]
+    fn unread_topic_is_not_presented_as_a_consumer_group() {
+        let name = format!("{UNREAD_TOPIC_PREFIX}Orders");
+        let message = unread_idle(&IdleGroup { name, remaining: 3, idle_for: Observation::Unknown });
+        assert!(message.starts_with("topic Orders has 3 messages and no consumer group;"), "{message}");
     }
 
     #[test]

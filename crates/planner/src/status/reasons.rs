@@ -530,9 +530,9 @@ pub const MANUAL: &[Reason] = &[
     entry("Idle", "No change is in progress.", "Nothing."),
     entry(
         "IdleGroup",
-        "A draining broker group has unread messages for a consumer group that has no consumers, or for persistent MQTT \
-         sessions.",
-        "Start the consumers, or delete the consumer group or the sessions if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
+        "A draining broker group has unread messages for a consumer group that has no consumers, for persistent MQTT \
+         sessions, or in a topic that has no consumer group.",
+        "Start the consumers, or delete the consumer group, the sessions or the topic if the messages are not needed, or set `brokers.scaleIn.idleGroups: \
          Drop` with `ignoreIdleGroupsAfter`.",
     ),
     entry(
