@@ -4,9 +4,11 @@
 //!   broker groups
 //! - [`retries`]: moves retries to the retry topic that the group's consumers read
 //! - [`deleted_unread`]: counts what retention deletes before a group has consumed it; [`scan`]: does so for all groups
+//! - [`skipped`]: counts what an administrator makes a group skip
 
 pub mod deleted_unread;
 pub mod exchange;
 pub mod retries;
 pub mod scan;
+pub mod skipped;
 pub mod start_time;

@@ -14,3 +14,4 @@ pub mod send_back;
 pub mod send_message;
 pub mod send_reply;
 pub mod store_dead_letters;
+pub mod store_losses;

@@ -43,10 +43,13 @@ impl Progress {
     }
 }
 
-/// Returns the topics that a group has offsets on or has lost messages of, and its retry topics that have messages but
-/// no offsets. The latter hold the messages of consumers that died before they had read any retry.
+/// Returns the topics that a group has offsets or a start time on, and its retry topics that have messages but no
+/// offsets. The latter hold the messages of consumers that died before they had read any retry.
 pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
-    let topics = catalog.offsets.topics_of(group);
+    let mut topics = BTreeSet::from_iter(catalog.offsets.topics_of(group));
+    catalog.offsets.subscriptions.visit_group(group, |topic, subscription| {
+        topics.extend(subscription.start.map(|_| topic.to_owned()));
+    });
     let of_pops = topics.iter().flat_map(|topic| Source::RETRIES.map(|source| source.topic(topic, group)));
 
     // The names of retry topics are ambiguous, so one with offsets belongs to the groups that have those.
@@ -55,7 +58,8 @@ pub fn topics(catalog: &Catalog, group: &str) -> BTreeSet<String> {
             && catalog.offsets.groups_of(topic).is_empty()
     };
     let unread: Vec<String> = of_pops.chain([names::retry_topic(group)]).filter(is_unread).collect();
-    topics.into_iter().chain(unread).chain(catalog.offsets.subscriptions.topics_with_losses(group)).collect()
+    topics.extend(unread);
+    topics
 }
 
 /// Returns a group's progress in the first `queues` queues of a topic, in the order of their ids.

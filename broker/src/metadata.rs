@@ -86,7 +86,7 @@ pub enum Change {
         /// Offset by queue id.
         queues: BTreeMap<i32, i64>,
     },
-    /// A group got a start time on a topic, or retention deleted messages that it had not consumed.
+    /// A group got a start time on a topic, or its count of lost messages has changed.
     Subscription {
         /// `topic@group`.
         key: String,
@@ -168,10 +168,10 @@ fn split(change: Change) -> Vec<Change> {
         Change::ResetOffsets { key, queues } if queues.len() > MAX_QUEUES => {
             chunked(queues, &|queues| Change::ResetOffsets { key: key.clone(), queues })
         }
-        Change::Subscription { key, value: Some(whole) } if whole.counted_to.len() > MAX_QUEUES => {
-            let queues = Vec::from_iter(whole.counted_to);
+        Change::Subscription { key, value: Some(mut whole) } if whole.counted_to.len() > MAX_QUEUES => {
+            let queues = Vec::from_iter(std::mem::take(&mut whole.counted_to));
             let part = |queues: &[(u32, u64)]| {
-                let part = Subscription { counted_to: queues.iter().copied().collect(), ..whole };
+                let part = Subscription { counted_to: queues.iter().copied().collect(), ..whole.clone() };
                 Change::Subscription { key: key.clone(), value: Some(part) }
             };
             queues.chunks(MAX_QUEUES).map(part).collect()

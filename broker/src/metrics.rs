@@ -16,6 +16,7 @@
 //! | `consumed_messages_total`, `failed_messages_total` {group} | a master: consumption results per group |
 //! | `consumer_lag_messages`, `consumer_lag_seconds` {broker, group, topic}, `consumer_lag_*` | a master: consumer lag |
 //! | `deleted_unread_messages`, `deleted_unread_timestamp_seconds` {broker, group, topic} | a master: messages that retention deleted unread |
+//! | `skipped_messages` {broker, group, topic} | a master: unread messages that an administrator skipped |
 //! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
 //! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
 //! | `filter_expressions`, `filter_expressions_refused_total` | SQL92 expressions of consumers |
@@ -32,6 +33,7 @@
 mod apache;
 mod consumer_lag;
 mod dead_letters;
+mod losses;
 pub mod rates;
 mod sampler;
 pub mod stats;

@@ -255,6 +255,7 @@ fn run_bodies(bytes: &[u8]) {
         broker_stats::BrokerStatsData check_client::CheckClientConfig cluster_info::ClusterInfo
         connection::ConsumerConnection connection::ProducerConnection connection::ProducerTableInfo
         resolved_transactions::HalfCopies subscriptions::SubscriptionCursor subscriptions::SubscriptionPage
+        subscriptions::RemovedLosses
         consumer_list::ConsumerIdList data_version::DataVersion group_list::GroupList
         heartbeat::HeartbeatData heartbeat::SubscriptionData kv_table::KvTable lock::LockBatch
         lock::LockedQueues message_queue::MessageQueue offsets::ConsumerOffsetSerializeWrapper

@@ -4,6 +4,7 @@
 mod dead_letters;
 mod full_disk;
 mod retries;
+mod skips;
 mod starts;
 mod transactions;
 mod wire;

@@ -129,6 +129,7 @@ requests! {
     CONSUMER_SEND_MSG_BACK                   Broker     NoWrites  Required     Essential General;
     RESEND_DEAD_LETTER                       Broker     NoWrites  Required     Copy      General;
     STORE_DEAD_LETTERS                       Broker     NoWrites  Required     Other     Provisioning;
+    STORE_LOSSES                             Broker     NoWrites  Required     Other     Provisioning;
 
     // Lite topics.
     LITE_SUBSCRIPTION_CTL                    Broker     NoLite    Required     Other     General;

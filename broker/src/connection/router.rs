@@ -24,7 +24,7 @@ use crate::handlers::admin::{
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, resend_dead_letter,
-    resolved_transactions, send_back, store_dead_letters,
+    resolved_transactions, send_back, store_dead_letters, store_losses,
 };
 use crate::lite;
 use crate::name_servers::after_registration;
@@ -85,6 +85,7 @@ pub fn dispatch(
             resolved_transactions::query(broker, &decode_body(raw_body)?)?
         }
         RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, raw_body)?,
+        RequestCode::STORE_LOSSES => store_losses::store(broker, &decode_body(raw_body)?)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,
         RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?)?,

@@ -1,6 +1,5 @@
 //! Counts the deleted unread messages of all consumer groups, including those that are offline.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use client::groups::is_system_group;
@@ -42,19 +41,9 @@ pub async fn run(broker: &Broker) {
 
 /// Counts for every group and each topic that it reads. Blocks on disk I/O.
 pub fn count_all(broker: &Broker) {
-    let mut started: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    broker.offsets.subscriptions.visit(|group, topic, subscription| {
-        if subscription.start.is_some() {
-            started.entry(group.to_owned()).or_default().insert(topic.to_owned());
-        }
-    });
-    for group in broker.groups.snapshot().0 {
-        let name = &group.group_name;
-        started.entry(name.clone()).or_default().extend(lag::topics(broker, name));
-    }
-
-    for (group, topics) in &started {
-        topics.iter().for_each(|topic| count(broker, group, topic));
+    for config in broker.groups.snapshot().0 {
+        let group = &config.group_name;
+        lag::topics(broker, group).iter().for_each(|topic| count(broker, group, topic));
     }
 }
 

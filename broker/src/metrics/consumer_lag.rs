@@ -7,8 +7,8 @@ use client::groups::is_system_group;
 use daemon::metrics::Families;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::bodies::subscriptions::DeletedUnread;
 
+use super::losses::LossSeries;
 use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -23,8 +23,7 @@ pub(super) struct ConsumerLag {
     omitted_series: usize,
     omitted_messages: u64,
     store_times: StoreTimes,
-    /// Group, topic and count of at most `maxConsumerLagSeries` pairs, the latest loss first.
-    deleted_unread: Vec<(String, String, DeletedUnread)>,
+    losses: LossSeries,
 }
 
 /// The lag of one group in one topic.
@@ -78,13 +77,7 @@ impl ConsumerLag {
 
         lag.keep_largest(limit);
         lag.read_store_times(broker, previous);
-
-        broker.offsets.subscriptions.visit(|group, topic, subscription| {
-            let series = subscription.deleted_unread.map(|count| (group.to_owned(), topic.to_owned(), count));
-            lag.deleted_unread.extend(series);
-        });
-        lag.deleted_unread.sort_by_key(|(_, _, count)| Reverse(count.last_time_ms));
-        lag.deleted_unread.truncate(limit);
+        lag.losses = LossSeries::measure(broker, limit);
         lag
     }
 
@@ -103,17 +96,7 @@ impl ConsumerLag {
         let help = "Age of the oldest message that a group has not consumed.";
         each("gantry_broker_consumer_lag_seconds", help, |series| Some(series.age_ms()? as f64 / 1e3));
 
-        let mut each = |name, help, read: fn(&DeletedUnread) -> f64| {
-            out.gauges(name, help, |emit| {
-                for (group, topic, count) in &self.deleted_unread {
-                    emit(&[("group", group), ("topic", topic)], read(count));
-                }
-            });
-        };
-        let help = "Messages that retention has deleted before a group consumed them.";
-        each("gantry_broker_deleted_unread_messages", help, |count| count.messages as f64);
-        let help = "When retention last deleted messages that a group had not consumed.";
-        each("gantry_broker_deleted_unread_timestamp_seconds", help, |count| count.last_time_ms as f64 / 1e3);
+        self.losses.write(out);
 
         let help = "Pairs of group and topic that exceed maxConsumerLagSeries.";
         out.gauge("gantry_broker_consumer_lag_omitted_series", help, self.omitted_series as f64);

@@ -1,4 +1,4 @@
-//! The start time and the count of deleted unread messages of each consumer group and topic, in `subscriptions.jsonl`.
+//! The start time and the counts of lost messages of each consumer group and topic, in `subscriptions.jsonl`.
 //! [`crate::consumption`] decides what they are.
 //!
 //! The table is a part of [`super::offsets::Offsets`], and is persisted, replicated and deleted with the offsets. A
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use protocol::bodies::subscriptions::{
-    DeletedUnread, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
+    LossCount, Losses, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
 };
 use remoting::shares::{self, Shares};
 
@@ -38,8 +38,8 @@ pub struct Subscriptions {
 #[derive(Default)]
 struct Inner {
     table: BTreeMap<String, Entry>,
-    /// Group and topic of the entries that have a start time and deleted unread messages.
-    with_losses: BTreeSet<(String, String)>,
+    /// Group and topic of all entries.
+    by_group: BTreeSet<(Box<str>, Box<str>)>,
     /// The highest [`Entry::number`].
     last_number: u64,
     shares: Shares<Holder>,
@@ -119,7 +119,7 @@ impl Subscriptions {
             *counted_to = loss.offsets.end.max(*counted_to);
 
             if messages > 0 {
-                let counted = DeletedUnread { messages, last_time_ms: now_ms };
+                let counted = LossCount { messages, last_time_ms: now_ms };
                 subscription.deleted_unread.get_or_insert_default().add(counted);
             }
         });
@@ -127,15 +127,34 @@ impl Subscriptions {
     }
 
     /// Returns what retention has deleted before a group consumed it.
-    pub fn deleted_unread(&self, group: &str, topic: &str) -> Option<DeletedUnread> {
+    pub fn deleted_unread(&self, group: &str, topic: &str) -> Option<LossCount> {
         self.inner.lock().table.get(&key(topic, group))?.subscription.deleted_unread
     }
 
-    /// Returns the topics of which a group has lost messages, except parents of lite topics.
-    pub fn topics_with_losses(&self, group: &str) -> Vec<String> {
+    /// Counts messages that an administrator has made a group skip.
+    pub fn count_skipped(&self, group: &str, topic: &str, skipped: LossCount) {
+        self.inner.lock().edit(&key(topic, group), |subscription| {
+            subscription.skipped.get_or_insert_default().add(skipped)
+        });
+    }
+
+    /// See [`Subscription::inherit`].
+    pub fn inherit(&self, key: &str, broker_name: &str, losses: Losses) {
+        self.inner.lock().edit(key, |subscription| subscription.inherit(broker_name, losses));
+    }
+
+    /// Returns whether the table has an entry for a group and topic.
+    pub fn contains(&self, group: &str, topic: &str) -> bool {
+        self.inner.lock().table.contains_key(&key(topic, group))
+    }
+
+    /// Calls `each` for every topic and subscription of one group. Blocks changes meanwhile.
+    pub fn visit_group(&self, group: &str, mut each: impl FnMut(&str, &Subscription)) {
         let inner = self.inner.lock();
-        let pairs = inner.with_losses.range((group.to_owned(), String::new())..);
-        pairs.take_while(|(of, _)| of == group).map(|(_, topic)| topic.clone()).collect()
+        let pairs = inner.by_group.range((group.into(), Box::default())..);
+        for (_, topic) in pairs.take_while(|(of, _)| **of == *group) {
+            each(topic, &inner.table[&key(topic, group)].subscription);
+        }
     }
 
     /// Calls `each` for every group, topic and subscription. Blocks changes meanwhile.
@@ -157,7 +176,12 @@ impl Subscriptions {
         let after = if cursor.process == self.process { cursor.after } else { 0 };
         let inner = self.inner.lock();
         let next = SubscriptionCursor { process: self.process, after: inner.last_number };
-        let mut page = SubscriptionPage { broker_time_ms: now_ms, next, ..SubscriptionPage::default() };
+        let mut page = SubscriptionPage {
+            broker_time_ms: now_ms,
+            next,
+            stores_losses: true,
+            ..SubscriptionPage::default()
+        };
         if after == inner.last_number {
             return page;
         }
@@ -172,7 +196,7 @@ impl Subscriptions {
                 page.next.after = entry.number - 1;
                 break;
             }
-            items += 1 + entry.subscription.counted_to.len();
+            items += 1 + entry.subscription.counted_to.len() + entry.subscription.inherited.len();
             page.subscriptions.insert(key.clone(), entry.subscription.clone());
         }
         page
@@ -184,9 +208,9 @@ impl Subscriptions {
         let Some(changed) = changed else { return inner.remove(key) };
 
         inner.edit(key, |subscription| {
-            subscription.start = changed.start;
-            subscription.deleted_unread = changed.deleted_unread;
-            subscription.counted_to.extend(changed.counted_to);
+            let mut counted_to = std::mem::take(&mut subscription.counted_to);
+            counted_to.extend(changed.counted_to);
+            *subscription = Subscription { counted_to, ..changed };
         });
     }
 
@@ -338,12 +362,11 @@ impl Inner {
 
     fn changed(&mut self, key: &str) {
         if let Some((topic, group)) = key.rsplit_once('@') {
-            let pair = (group.to_owned(), topic.to_owned());
-            let subscription = self.table.get(key).map(|entry| &entry.subscription);
-            if subscription.is_some_and(|it| it.start.is_some() && it.deleted_unread.is_some()) {
-                self.with_losses.insert(pair);
+            let pair = (group.into(), topic.into());
+            if self.table.contains_key(key) {
+                self.by_group.insert(pair);
             } else {
-                self.with_losses.remove(&pair);
+                self.by_group.remove(&pair);
             }
         }
 

@@ -3,6 +3,8 @@
 //! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: connected consumers
 //! - `settings.rs`: create, delete
 
+use std::collections::BTreeMap;
+
 use clap::{Args, Subcommand};
 use client::format;
 use client::groups::members::Members;
@@ -10,6 +12,7 @@ use client::groups::reset::{ResetRequest, ResetTarget};
 use client::groups::{GroupDescription, Groups, Position, is_system_group, unordered_warning};
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::subscriptions::LossCount;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
@@ -201,6 +204,14 @@ fn no_group(group: &str) -> anyhow::Error {
     anyhow::anyhow!("consumer group {group} does not exist; gantry group list shows those that do")
 }
 
+fn print_losses(cause: &str, by_topic: &BTreeMap<String, LossCount>, now_ms: i64) -> anyhow::Result<()> {
+    for (topic, LossCount { messages, last_time_ms }) in by_topic {
+        let age = format::time((now_ms - last_time_ms).max(0));
+        output::line(&format!("{cause} {messages} unread messages of {topic}, the last ones {age} ago"))?;
+    }
+    Ok(())
+}
+
 async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {
     let described = require_group(groups, group).await?;
     let (members, warnings) = tokio::try_join!(groups.members(group), groups.warnings(group))?;
@@ -220,6 +231,7 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 "mode": modes.get(&at.topic).map(|set| set.mode),
                 "warning": unordered.get(&at.topic).map(|topic| unordered_warning(group, topic)),
                 "topic_deleted_unread": warnings.deleted_unread.get(&at.topic).map_or(0, |count| count.messages),
+                "topic_skipped": warnings.skipped.get(&at.topic).map_or(0, |count| count.messages),
             }))
         })?,
         Format::Text => {
@@ -247,13 +259,8 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
             let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
             output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
-            for (topic, count) in &warnings.deleted_unread {
-                output::line(&format!(
-                    "warning: retention has deleted {} unread messages of {topic}, the last ones {} ago",
-                    count.messages,
-                    format::time((now - count.last_time_ms).max(0))
-                ))?;
-            }
+            print_losses("warning: retention has deleted", &warnings.deleted_unread, now)?;
+            print_losses("offset resets or scale-ins have skipped", &warnings.skipped, now)?;
             for topic in unordered {
                 output::line(&format!("warning: {}", unordered_warning(group, topic)))?;
             }

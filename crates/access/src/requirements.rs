@@ -303,6 +303,7 @@ fn broker_requirements(
         | Code::MQTT_LEASE
         | Code::MQTT_FETCH
         | Code::MQTT_BACKLOG
+        | Code::STORE_LOSSES
         | Code::STORE_DEAD_LETTERS => &[Some(Requirement::Privilege(Privilege::Super))],
         code if changes_users(code) => &[Some(Requirement::Cluster(update))],
         code => return body_requirements(code, frame.body, require),

@@ -12,7 +12,7 @@ use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::stats::{OffsetWrapper, TopicOffset};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::bodies::subscriptions::DeletedUnread;
+use protocol::bodies::subscriptions::LossCount;
 use protocol::codes::ResponseCode;
 use protocol::names::{LITE_TOPIC, RETRY_PREFIX, SYSTEM_GROUPS};
 use protocol::requests::PullMessage;
@@ -37,7 +37,9 @@ pub struct GroupWarnings {
     /// The FIFO topics that it reads without keeping their order.
     pub unordered_topics: BTreeSet<String>,
     /// By topic, the messages that retention has deleted before the group consumed them.
-    pub deleted_unread: BTreeMap<String, DeletedUnread>,
+    pub deleted_unread: BTreeMap<String, LossCount>,
+    /// By topic, the unread messages that an offset reset or a scale-in has skipped.
+    pub skipped: BTreeMap<String, LossCount>,
 }
 
 /// Name prefix of the brokers' internal consumer groups.
@@ -242,6 +244,9 @@ impl Groups {
             warnings.unordered_topics.extend(stats.unordered_topics);
             for (topic, deleted) in stats.deleted_unread {
                 warnings.deleted_unread.entry(topic).or_default().add(deleted);
+            }
+            for (topic, skipped) in stats.skipped {
+                warnings.skipped.entry(topic).or_default().add(skipped);
             }
         }
         Ok(warnings)

@@ -11,7 +11,7 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
 use protocol::bodies::resolved_transactions::HalfCopies;
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
-use protocol::bodies::subscriptions::{Subscription, SubscriptionCursor, SubscriptionPage};
+use protocol::bodies::subscriptions::{RemovedLosses, Subscription, SubscriptionCursor, SubscriptionPage};
 use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -178,6 +178,18 @@ pub async fn subscription_page(
 ) -> Result<SubscriptionPage, RequestError> {
     let call = new_call(client, RequestCode::GET_SUBSCRIPTIONS);
     decode(&call, call.send_checked(&NoFields, &cursor.encode()).await?.body).await
+}
+
+/// Adds the counts of a broker group that is being removed to those of a master.
+pub async fn store_losses(client: &Client, removed: &RemovedLosses) -> Result<(), RequestError> {
+    let call = Call { client, code: RequestCode::STORE_LOSSES, timeout: TABLE_TIMEOUT };
+    call.send_checked(&NoFields, &removed.encode()).await.map(drop)
+}
+
+/// Returns whether a broker's release serves [`store_losses`].
+pub async fn can_store_losses(client: &Client) -> Result<bool, RequestError> {
+    let page = subscription_page(client, SubscriptionCursor::default()).await;
+    Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, page)?.is_some_and(|page| page.stores_losses))
 }
 
 /// Returns those of the half messages of which the broker has resolved a copy.

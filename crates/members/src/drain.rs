@@ -3,6 +3,7 @@
 
 mod broadcasts;
 pub(crate) mod dead_letters;
+pub(crate) mod losses;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;
 

@@ -155,8 +155,9 @@ pub trait Members: Send + Sync {
     /// entries that were already copied.
     fn copy_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Result<u32, UpdateError>>;
 
-    /// Creates the entries that exist only on a draining group on all of its successors, moves its dead letters to one of
-    /// them, and returns the number of both. Idempotent; a failure leaves the entries that were already created.
+    /// Creates the entries that exist only on a draining group on all of its successors, moves its dead letters and its
+    /// counts of lost messages to one of them, and returns how many there were. Idempotent; a failure leaves the entries
+    /// that were already created.
     fn copy_exclusive_metadata(
         &self,
         draining: &DrainTarget,

@@ -81,6 +81,15 @@ impl RemoteMembers {
             let exclusive = copying::exclusive_metadata(&connections, &draining).await;
             let exclusive = exclusive.map_err(|error| error.to_string())?;
             let routes = drain::producer_routes(&connections, &draining).await;
+            let unmoved = drain::losses::unmoved(&connections, &draining, &outstanding).await;
+            let unmoved = unmoved.map_err(|error| error.to_string())?;
+
+            let exclusive = ExclusiveMetadata {
+                topics: exclusive.topics.into_iter().map(|topic| topic.topic_name).collect(),
+                groups: exclusive.groups.into_iter().map(|group| group.group_name).collect(),
+                dead_letters: outstanding.dead_letters,
+                has_loss_counts: unmoved.is_some(),
+            };
             Ok::<_, String>((outstanding, routes, exclusive))
         });
         let (group, cluster) = (&draining.master.name, &draining.cluster);
@@ -107,11 +116,7 @@ impl RemoteMembers {
             idle: idle.collect(),
             unread_ordered: outstanding.unread_ordered,
             order_configured: routes.order_configured.into_iter().collect(),
-            exclusive: ExclusiveMetadata {
-                topics: exclusive.topics.into_iter().map(|topic| topic.topic_name).collect(),
-                groups: exclusive.groups.into_iter().map(|group| group.group_name).collect(),
-                dead_letters: outstanding.dead_letters,
-            },
+            exclusive,
             top_lags: outstanding.top_lags,
         })
     }
@@ -210,11 +215,18 @@ impl Members for RemoteMembers {
         let (draining, what) = (draining.clone(), what.clone());
         async move {
             let copied = self.bounded(&draining.caller, COPY_TIMEOUT, async |connections| {
-                let entries = copying::copy_exclusive_metadata(&connections, &draining, &what).await?;
-                if what.dead_letters == 0 {
-                    return Ok(entries);
+                let mut entries = copying::copy_exclusive_metadata(&connections, &draining, &what).await?;
+                if what.dead_letters > 0 {
+                    entries =
+                        entries.saturating_add(drain::dead_letters::move_all(&connections, &draining).await?);
                 }
-                Ok(entries.saturating_add(drain::dead_letters::move_all(&connections, &draining).await?))
+                if what.has_loss_counts {
+                    let outstanding = stable_count(|| drain::inspect(&connections, &draining)).await?;
+                    entries = entries.saturating_add(
+                        drain::losses::move_all(&connections, &draining, &outstanding).await?,
+                    );
+                }
+                Ok(entries)
             });
             update_result(
                 format!(

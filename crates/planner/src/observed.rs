@@ -437,6 +437,13 @@ pub struct ObservedDrain {
     pub top_lags: Vec<String>,
 }
 
+impl ObservedDrain {
+    /// Returns the unread messages of all readers, connected or not.
+    pub(crate) fn unread(&self) -> u64 {
+        self.idle.iter().map(|idle| idle.remaining).fold(self.remaining, u64::saturating_add)
+    }
+}
+
 /// Names of topics and subscription groups that no writable group has. They would be lost with the draining group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ExclusiveMetadata {
@@ -444,6 +451,8 @@ pub struct ExclusiveMetadata {
     pub groups: Vec<String>,
     /// The number of dead letters and discarded transactions.
     pub dead_letters: u64,
+    /// Whether it has counts of lost messages, or its removal would abandon messages that are not counted yet.
+    pub has_loss_counts: bool,
 }
 
 /// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.

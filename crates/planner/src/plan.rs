@@ -5,7 +5,6 @@
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
-use manifest::cluster::status::GroupState;
 
 use crate::desired::Desired;
 use crate::desired::check::{check, predecessor_uid};
@@ -153,7 +152,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     if let Some((_, what)) = changes.into_iter().find(|(has_changed, _)| *has_changed) {
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
-        let transition = transition_event(&recorded, &outcome.records)
+        let transition = states::transition_event(desired, &recorded, &outcome.records)
             .filter(|_| !archive::is_standby(desired, &recorded));
         let event = transition.as_ref().map(|(event, _)| *event);
         let reason = transition.map_or_else(|| what.to_owned(), |(_, text)| text);
@@ -165,32 +164,6 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
 
     reconcile(desired, members, &mut outcome);
     outcome
-}
-
-/// Returns the event reason and message for a change of group states, if it warrants an event.
-fn transition_event(before: &Records, after: &Records) -> Option<(&'static str, String)> {
-    let entered = |state| {
-        let is_new = |index: &u32| before.groups.get(index).is_some_and(|before| before.state != state);
-        after
-            .in_state(state)
-            .filter(is_new)
-            .map(|index| format!("broker group {index}"))
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
-
-    [
-        (GroupState::Removing, "DrainCompleted", "is being removed"),
-        (
-            GroupState::Draining,
-            "DrainStarted",
-            "accepts no more messages and is removed when its consumers have read everything",
-        ),
-        (GroupState::Active, "GroupScaledOut", "accepts messages"),
-    ]
-    .into_iter()
-    .map(|(state, event, text)| (event, entered(state), text))
-    .find_map(|(event, groups, text)| (!groups.is_empty()).then(|| (event, format!("{groups}: {text}"))))
 }
 
 fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {

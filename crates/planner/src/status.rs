@@ -260,8 +260,7 @@ fn show_drain(desired: &Desired, index: u32, drain: &mut DrainStatus, progress: 
         drain.phase = (*phase).to_owned();
     }
     if let Some(found) = desired.observed.drains.get(&index).and_then(|response| response.known()) {
-        let idle: u64 = found.idle.iter().map(|group| group.remaining).sum();
-        drain.remaining_messages = i64::try_from(found.remaining.saturating_add(idle)).unwrap_or(i64::MAX);
+        drain.remaining_messages = i64::try_from(found.unread()).unwrap_or(i64::MAX);
         drain.top_lags = found.top_lags.iter().take(10).cloned().collect();
     }
 }

@@ -225,6 +225,7 @@ fn drain_copies_only_metadata_that_remaining_groups_lack() {
     let only_here = || client.drain(&draining).known().expect("all answer").exclusive.clone();
     let alone = ExclusiveMetadata {
         dead_letters: 0,
+        has_loss_counts: false,
         topics: vec!["Alone".to_owned()],
         groups: vec![READERS.to_owned()],
     };

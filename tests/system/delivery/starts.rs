@@ -15,7 +15,7 @@ use tests::ledger::pull;
 use tests::options::Options;
 use tests::pending_messages::message;
 
-use super::wire::{TOPIC, Wire, bodies, quick_manifest};
+use super::wire::{TOPIC, Wire, bodies, quick_manifest, run};
 use crate::failover::damage::OTHER_BOOT;
 
 /// No message counts as being in memory, as on a broker that has stored much since.
@@ -55,6 +55,9 @@ fn a_group_that_is_offline_during_a_scale_out_gets_all_messages_of_the_new_broke
     let sent = ["a", "b", "c"];
     sent.iter().for_each(|body| _ = new.send(body, ""));
     wait_for_start_times(&mut new, &["pulling", "popping", "established"]);
+
+    let described = run(&cluster, &["group", "describe", "established"]);
+    assert!(described.contains("\n3 unread"), "the lag includes the new queues: {described}");
 
     // The new master has stored the start times, and needs no other master.
     let frozen = cluster.process(&cluster.broker_member(0)).unwrap();

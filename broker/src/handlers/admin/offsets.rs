@@ -1,6 +1,6 @@
 //! Admin requests that query, reset and copy consumer offsets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use protocol::bodies::group_list::GroupList;
@@ -20,7 +20,7 @@ use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
-use crate::consumption::scan;
+use crate::consumption::{scan, skipped};
 use crate::handlers::queue_offset;
 use crate::lag::{self, Progress};
 use crate::tables::offsets::{Queues, key};
@@ -42,16 +42,10 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     };
     let list = r.topic_list.as_deref().map(named).filter(|list| !list.is_empty());
     let one = || r.topic.as_deref().filter(|topic| !topic.is_empty()).map(|topic| vec![topic.to_owned()]);
-    let topics = list.or_else(one).unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
+    let requested = list.or_else(one);
+    let topics = requested.clone().unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
 
     let mut stats = ConsumeStats::default();
-    // A group has no offsets on the parent of its lite topics.
-    if let Some(parent) = broker.groups.get(&r.consumer_group).as_ref().and_then(|group| group.lite_parent())
-    {
-        let deleted = broker.offsets.subscriptions.deleted_unread(&r.consumer_group, parent);
-        stats.deleted_unread.extend(deleted.map(|deleted| (parent.to_owned(), deleted)));
-    }
-
     let mut listed = 0;
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
@@ -68,8 +62,6 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
         if broker.store.begin() > 0 {
             blocking(|| scan::count(broker, &r.consumer_group, &topic));
         }
-        let deleted = broker.offsets.subscriptions.deleted_unread(&r.consumer_group, &topic);
-        stats.deleted_unread.extend(deleted.map(|deleted| (topic.clone(), deleted)));
 
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
@@ -78,6 +70,14 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
         }
     }
 
+    // Losses also concern topics without offsets: parents of lite topics, and those of a removed broker group.
+    let requested = requested.map(BTreeSet::from_iter);
+    broker.offsets.subscriptions.visit_group(&r.consumer_group, |topic, subscription| {
+        if requested.as_ref().is_none_or(|requested| requested.contains(topic)) {
+            stats.deleted_unread.extend(subscription.deleted_unread.map(|count| (topic.to_owned(), count)));
+            stats.skipped.extend(subscription.skipped.map(|count| (topic.to_owned(), count)));
+        }
+    });
     Ok(stats)
 }
 
@@ -211,7 +211,7 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
         }
     };
 
-    broker.reset_offsets(group, topic, &queues)?;
+    skipped::reset_and_count(broker, group, topic, &queues)?;
     let queue = |id| broker.message_queue(topic, id);
     Ok(ResetOffset { offset_table: queues.into_iter().map(|(id, offset)| (queue(id), offset)).collect() })
 }
@@ -264,7 +264,7 @@ pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseErr
         let is_read = r.offline || broker.clients.subscription(from, topic) != Some(None);
         let queues = broker.offsets.of(from, topic);
         if is_read && broker.topics.get(topic).is_some() && !queues.is_empty() {
-            broker.reset_offsets(to, topic, &queues)?;
+            skipped::reset_and_count(broker, to, topic, &queues)?;
         }
     }
     Ok(())

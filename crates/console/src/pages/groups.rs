@@ -8,7 +8,7 @@ use client::groups::{GroupDescription, Position, is_system_group};
 use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;
-use protocol::bodies::subscriptions::DeletedUnread;
+use protocol::bodies::subscriptions::LossCount;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
@@ -108,9 +108,8 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         "queues": Vec::from_iter(described.queues.iter().map(|(at, since)| queue_json(at, *since, &members))),
         "consumers": Vec::from_iter(members.members.iter().map(member_json)),
         "rate": consumed, "failed_rate": failed, "failed_percent": failed_percent, "owner": owner,
-        "deleted_unread": Vec::from_iter(group.deleted_unread.iter().map(|(topic, count)| {
-            json!({ "topic": topic, "messages": count.messages, "last_ms": count.last_time_ms })
-        })),
+        "deleted_unread": Vec::from_iter(group.warnings.deleted_unread.iter().map(loss_json)),
+        "skipped": Vec::from_iter(group.warnings.skipped.iter().map(loss_json)),
     });
     let html = html! {
         .actions {
@@ -119,7 +118,8 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         }
         .stack {
             @for cause in &causes { (notice(if cause.is_severe { Tone::Bad } else { Tone::Warn }, cause.message.clone(), cause.action.clone())) }
-            @for (topic, count) in &group.deleted_unread { (deleted_unread_notice(topic, *count, now_ms())) }
+            @for (topic, count) in &group.warnings.deleted_unread { (deleted_unread_notice(topic, *count, now_ms())) }
+            @for (topic, count) in &group.warnings.skipped { p.muted { (skipped_text(topic, *count, now_ms())) } }
             @for broker in &described.without_master {
                 (notice(Tone::Warn, t!("{broker} has no master", "{broker} 没有主节点"), t!("Its offsets were read from a slave.", "其消费位点读取自从节点。")))
             }
@@ -149,9 +149,23 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
     Ok(Page::live(Text::verbatim(name), json, html))
 }
 
+fn loss_json((topic, count): (&String, &LossCount)) -> Value {
+    json!({ "topic": topic, "messages": count.messages, "last_ms": count.last_time_ms })
+}
+
+/// Describes a loss that an administrator has asked for, which needs no warning.
+fn skipped_text(topic: &str, count: LossCount, now_ms: i64) -> Text {
+    let LossCount { messages, last_time_ms } = count;
+    let hours = (now_ms - last_time_ms).max(0) / 3_600_000;
+    t!(
+        "Offset resets or scale-ins have skipped {messages} unread messages of {topic}, the last ones {hours} h ago.",
+        "重置消费位点或缩容已跳过 {topic} 的 {messages} 条未消费消息，最近一次在 {hours} 小时前。"
+    )
+}
+
 /// Renders a loss of messages. It stays on the page, but is red only for a day.
-fn deleted_unread_notice(topic: &str, count: DeletedUnread, now_ms: i64) -> Markup {
-    let DeletedUnread { messages, last_time_ms } = count;
+fn deleted_unread_notice(topic: &str, count: LossCount, now_ms: i64) -> Markup {
+    let LossCount { messages, last_time_ms } = count;
     let hours = (now_ms - last_time_ms).max(0) / 3_600_000;
     notice(
         if hours < 24 { Tone::Bad } else { Tone::Warn },

@@ -6,11 +6,10 @@ use std::rc::Rc;
 use client::groups::members::Members;
 use client::groups::rates::Rates;
 use client::groups::requests::consume_stats;
-use client::groups::{GroupDescription, Groups, is_system_group};
+use client::groups::{GroupDescription, GroupWarnings, Groups, is_system_group};
 use client::replica;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
-use protocol::bodies::subscriptions::DeletedUnread;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
@@ -58,8 +57,7 @@ impl GroupSummary {
 
 pub struct Group {
     pub described: GroupDescription,
-    /// By topic, the messages that retention has deleted before the group consumed them.
-    pub deleted_unread: BTreeMap<String, DeletedUnread>,
+    pub warnings: GroupWarnings,
     pub lag: i64,
     pub lag_history: Vec<Point>,
 }
@@ -114,7 +112,7 @@ impl Reader {
             let lag = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
             Ok(Group {
                 described,
-                deleted_unread: warnings.deleted_unread,
+                warnings,
                 lag,
                 lag_history: self.record(Series::Lag(name.to_owned()), Some(lag as f64)),
             })

@@ -88,6 +88,8 @@ pub(crate) struct Connected {
 pub(crate) struct Outstanding {
     pub(crate) remaining: u64,
     pub(crate) idle: BTreeMap<String, Idle>,
+    /// The unread messages of the consumer groups in `idle`, by `topic@group`.
+    pub(crate) idle_lags: BTreeMap<String, u64>,
     /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
     pub(crate) top_lags: Vec<String>,
@@ -257,6 +259,7 @@ fn count_readers(
                     Presence::OtherTopics => format!("{group} (which no longer subscribes to {name})"),
                     _ => group.to_owned(),
                 };
+                outstanding.idle_lags.insert(format!("{name}@{group}"), lag);
                 let idle = outstanding.idle.entry(label).or_default();
                 idle.remaining = idle.remaining.saturating_add(lag);
                 let consumed = offsets.map_or(0, |offsets| offsets.values().sum());

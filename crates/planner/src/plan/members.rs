@@ -8,6 +8,7 @@ use manifest::cluster::{IdleGroups, TopicInheritance};
 use serde_json::json;
 
 use super::ensure;
+use super::scale_in::Progress;
 use super::scale_in::elapsed;
 use crate::desired::Desired;
 use crate::labels::ROLE;
@@ -117,8 +118,12 @@ pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) 
         if found.remaining > 0 || waits_for_idle {
             what.dead_letters = 0;
         }
+        what.has_loss_counts = outcome.drains.get(&from) == Some(&Progress::MovingLossCounts);
 
         let reason = match (what.topics.len() + what.groups.len(), what.dead_letters) {
+            (0, 0) if what.has_loss_counts => {
+                format!("the counts of lost messages of broker group {from} are moved to another")
+            }
             (0, 0) => continue,
             (0, count) => {
                 format!(

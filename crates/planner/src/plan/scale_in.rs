@@ -14,7 +14,7 @@ use crate::observed::{
 const FORCED_DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum number of topics and groups listed in a message.
-const MAX_LISTED_NAMES: usize = 3;
+pub(super) const MAX_LISTED_NAMES: usize = 3;
 
 /// The input of the drain decision.
 pub(crate) struct Drain<'a> {
@@ -46,6 +46,8 @@ pub(crate) enum Progress {
         phase: &'static str,
         message: String,
     },
+    /// Only the counts of lost messages have yet to move. They move last, because they include what the removal abandons.
+    MovingLossCounts,
     Drained,
 }
 
@@ -119,7 +121,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         );
     }
 
-    Progress::Drained
+    if exclusive.has_loss_counts { Progress::MovingLossCounts } else { Progress::Drained }
 }
 
 /// Decides for a group whose members have not all confirmed that they are read-only.
@@ -178,8 +180,7 @@ fn waiting(reason: &'static str, phase: &'static str, message: String) -> Progre
 /// Explains how to preserve ordering. Messages with one key are ordered within one queue. Without this group, new ones
 /// go to another queue and may be read before those that remain here.
 fn unread_ordered(topic: &str, observed: &ObservedDrain) -> String {
-    let unread =
-        observed.idle.iter().map(|idle| idle.remaining).fold(observed.remaining, u64::saturating_add);
+    let unread = observed.unread();
     format!(
         "topic {topic} is ordered and has messages to read: stop its producers until they are read, and \
          the broker group is removed automatically; scaleIn.policy Force skips the whole drain: {unread} \
@@ -248,6 +249,7 @@ mod tests {
     fn summary(progress: &Progress) -> (&'static str, &'static str) {
         match progress {
             Progress::Waiting { reason, phase, .. } => (reason, phase),
+            Progress::MovingLossCounts => ("MovingLossCounts", ""),
             Progress::Drained => ("Done", ""),
         }
     }
@@ -259,6 +261,10 @@ mod tests {
         let topics = vec!["t".to_owned()];
         let exclusive = ObservedDrain {
             exclusive: ExclusiveMetadata { topics, ..ExclusiveMetadata::default() },
+            ..empty.clone()
+        };
+        let counted = ObservedDrain {
+            exclusive: ExclusiveMetadata { has_loss_counts: true, ..ExclusiveMetadata::default() },
             ..empty.clone()
         };
         let full = ObservedDrain { remaining: 5, ..empty.clone() };
@@ -308,6 +314,8 @@ mod tests {
             ("a topic that no other group has", drain(Observation::Known(&exclusive), 90), "Draining"),
             ("for too long", drain(Observation::Known(&exclusive), 2_000), "TimedOut"),
             ("too early", drain(Observation::Known(&empty), 59), "Draining"),
+            ("counts of losses, too early", drain(Observation::Known(&counted), 59), "Draining"),
+            ("counts of losses", drain(Observation::Known(&counted), 60), "MovingLossCounts"),
             ("empty", drain(Observation::Known(&empty), 60), "Done"),
             ("forced", Drain { policy: ScaleInPolicy::Force, ..drain(Observation::Unknown, 0) }, "Done"),
             ("forced, but writes are on", forced(59), "Draining"),
@@ -371,7 +379,7 @@ mod tests {
         let configured = ObservedDrain { order_configured: vec!["orders".to_owned()], ..unread.clone() };
         let message_for = |observed| match decide(&drain(Observation::Known(observed), 90)) {
             Progress::Waiting { message, .. } => message,
-            Progress::Drained => panic!("it waits"),
+            Progress::MovingLossCounts | Progress::Drained => panic!("it waits"),
         };
         assert_eq!(
             message_for(&unread),

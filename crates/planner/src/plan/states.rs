@@ -1,10 +1,11 @@
-//! Collects the inputs of `groups.rs` and `scale_in.rs` from the observed state.
+//! Collects the inputs of `groups.rs` and `scale_in.rs` from the observed state, and reports their result.
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::WhenScaled;
 use manifest::cluster::status::GroupState;
+use manifest::cluster::{ScaleInPolicy, WhenScaled};
 
 use super::applied_config::{configured_permission, permission_since, unconfirmed};
+use super::groups::Records;
 use super::scale_in::{self, Progress};
 use super::scale_out::has_joined;
 use super::{archive, groups, mqtt_home};
@@ -72,12 +73,69 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     outcome.waiting.extend(waiting);
 
     for (index, progress) in &outcome.drains {
-        if let Progress::Waiting { reason, message, .. } = progress {
-            let message = format!("broker group {index}: {message}");
-            let blocked = !["Draining", "ObservationFailed"].contains(reason);
-            outcome.waiting.push(Waiting { reason, message, blocked });
+        let (reason, message) = match progress {
+            Progress::Waiting { reason, message, .. } => (*reason, message.as_str()),
+            Progress::MovingLossCounts => (
+                "Draining",
+                "its counts of lost messages are being moved to another broker group; if that fails, the operator's log says why",
+            ),
+            Progress::Drained => continue,
+        };
+
+        let message = format!("broker group {index}: {message}");
+        let blocked = !["Draining", "ObservationFailed"].contains(&reason);
+        outcome.waiting.push(Waiting { reason, message, blocked });
+    }
+}
+
+/// Returns the event reason and message for a change of group states, if it warrants an event.
+pub(super) fn transition_event(
+    desired: &Desired,
+    before: &Records,
+    after: &Records,
+) -> Option<(&'static str, String)> {
+    let entered = |state| {
+        let is_new = |index: &u32| before.groups.get(index).is_some_and(|before| before.state != state);
+        Vec::from_iter(after.in_state(state).filter(is_new))
+    };
+
+    let removal = describe_removal(desired, &entered(GroupState::Removing));
+    let drain = if desired.spec().brokers.scale_in.policy == ScaleInPolicy::Force {
+        "accepts no more messages and is removed without waiting for its consumers"
+    } else {
+        "accepts no more messages and is removed when its consumers have read everything"
+    };
+
+    let events = [
+        (GroupState::Removing, "DrainCompleted", removal.as_str()),
+        (GroupState::Draining, "DrainStarted", drain),
+        (GroupState::Active, "GroupScaledOut", "accepts messages"),
+    ];
+    events.into_iter().find_map(|(state, event, text)| {
+        let groups = Vec::from_iter(entered(state).iter().map(|index| format!("broker group {index}")));
+        (!groups.is_empty()).then(|| (event, format!("{}: {text}", groups.join(", "))))
+    })
+}
+
+/// Says what the removal of these groups abandons. A group that was still joining has no drain, and no messages.
+fn describe_removal(desired: &Desired, groups: &[u32]) -> String {
+    let mut unread: u64 = 0;
+    let mut lags = Vec::new();
+    for drain in groups.iter().filter_map(|index| desired.observed.drains.get(index)) {
+        let Some(drain) = drain.known() else {
+            return "is being removed; how many unread messages it has is unknown".to_owned();
+        };
+        unread = unread.saturating_add(drain.unread()).saturating_add(drain.exclusive.dead_letters);
+        lags.extend(drain.top_lags.iter().take(scale_in::MAX_LISTED_NAMES).cloned());
+        if let count @ 1.. = drain.exclusive.dead_letters {
+            lags.push(format!("dead letters: {count}"));
         }
     }
+
+    if unread == 0 {
+        return "is being removed".to_owned();
+    }
+    format!("is being removed with {unread} unread messages ({})", lags.join("; "))
 }
 
 pub(super) fn drain(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message_queue::MessageQueue;
-use super::subscriptions::DeletedUnread;
+use super::subscriptions::LossCount;
 use crate::json::object_keys;
 
 /// The response to GET_CONSUME_STATS.
@@ -16,9 +16,12 @@ pub struct ConsumeStats {
     pub consume_tps: f64,
     /// Gantry extension: by topic, the messages that retention has deleted before the group consumed them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub deleted_unread: BTreeMap<String, DeletedUnread>,
+    pub deleted_unread: BTreeMap<String, LossCount>,
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, OffsetWrapper>,
+    /// Gantry extension: by topic, the messages that an administrator has made the group skip.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped: BTreeMap<String, LossCount>,
     /// Gantry extension: the FIFO topics that the group reads without keeping their order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unordered_topics: Vec<String>,

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// How many removed broker groups a subscription remembers. Their counts stay in the totals.
+const MAX_INHERITED: usize = 64;
+
 /// One consumer group on one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -13,10 +16,48 @@ pub struct Subscription {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<StartTime>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub deleted_unread: Option<DeletedUnread>,
+    pub deleted_unread: Option<LossCount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<LossCount>,
+    /// The parts of both counts that come from removed broker groups, by broker name. Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub inherited: Vec<(String, Losses)>,
     /// By queue, the offset below which deleted messages are either counted or older than the subscription.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub counted_to: BTreeMap<u32, u64>,
+}
+
+impl Subscription {
+    /// Returns both counts.
+    pub fn losses(&self) -> Losses {
+        Losses {
+            deleted_unread: self.deleted_unread.unwrap_or_default(),
+            skipped: self.skipped.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the part of the counts that comes from a removed broker group.
+    pub fn inherited_from(&self, broker_name: &str) -> Option<Losses> {
+        self.inherited.iter().find(|(name, _)| name == broker_name).map(|(_, losses)| *losses)
+    }
+
+    /// Adds the counts of a broker group that is being removed, in place of those that it has sent before.
+    pub fn inherit(&mut self, broker_name: &str, losses: Losses) {
+        let total = self.losses();
+        let earlier = self.inherited_from(broker_name).unwrap_or_default();
+        let replace = |part: fn(Losses) -> LossCount| {
+            let mut count = part(total);
+            count.messages = count.messages.saturating_sub(part(earlier).messages);
+            count.add(part(losses));
+            (count.messages > 0).then_some(count)
+        };
+        self.deleted_unread = replace(|losses| losses.deleted_unread);
+        self.skipped = replace(|losses| losses.skipped);
+
+        self.inherited.retain(|(name, _)| name != broker_name);
+        self.inherited.push((broker_name.to_owned(), losses));
+        self.inherited.drain(..self.inherited.len().saturating_sub(MAX_INHERITED));
+    }
 }
 
 /// Where a consumer group starts in a queue in which it has no offset.
@@ -40,18 +81,44 @@ impl StartTime {
     }
 }
 
-/// The messages that retention has deleted before a consumer group consumed them.
+/// The messages of a topic that a consumer group has passed without consuming them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct DeletedUnread {
+pub struct Losses {
+    /// Deleted by retention.
+    pub deleted_unread: LossCount,
+    /// Skipped by an offset reset, or abandoned by a scale-in.
+    pub skipped: LossCount,
+}
+
+impl Losses {
+    /// Returns both numbers of messages.
+    pub fn messages(&self) -> [u64; 2] {
+        [self.deleted_unread.messages, self.skipped.messages]
+    }
+}
+
+/// The body of STORE_LOSSES: counts of a broker group that is being removed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RemovedLosses {
+    pub broker_name: String,
+    /// By `topic@group`.
+    pub losses: BTreeMap<String, Losses>,
+}
+
+/// One of the [`Losses`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct LossCount {
     pub messages: u64,
     /// When `messages` last grew, in Unix ms.
     pub last_time_ms: i64,
 }
 
-impl DeletedUnread {
+impl LossCount {
     /// Adds the count of another queue or broker group.
-    pub fn add(&mut self, other: DeletedUnread) {
+    pub fn add(&mut self, other: LossCount) {
         self.messages = self.messages.saturating_add(other.messages);
         self.last_time_ms = self.last_time_ms.max(other.last_time_ms);
     }
@@ -75,6 +142,28 @@ pub struct SubscriptionPage {
     pub broker_time_ms: i64,
     pub has_more: bool,
     pub next: SubscriptionCursor,
+    /// Whether the broker serves STORE_LOSSES.
+    pub stores_losses: bool,
     /// By `topic@group`.
     pub subscriptions: BTreeMap<String, Subscription>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_removed_broker_group_counts_once_with_its_last_figures() {
+        let count = |messages| LossCount { messages, last_time_ms: 1 };
+        let mut subscription = Subscription { deleted_unread: Some(count(100)), ..Subscription::default() };
+
+        let totals =
+            [("a", 10, 5), ("a", 10, 5), ("b", 1, 0), ("a", 20, 0)].map(|(name, deleted, skipped)| {
+                subscription
+                    .inherit(name, Losses { deleted_unread: count(deleted), skipped: count(skipped) });
+                subscription.losses().messages()
+            });
+        assert_eq!(totals, [[110, 5], [110, 5], [111, 5], [121, 0]]);
+        assert_eq!(subscription.skipped, None);
+    }
 }

@@ -337,6 +337,7 @@ fn statistics_have_whole_queues_as_keys() {
     let stats = ConsumeStats {
         consume_tps: 0.5,
         deleted_unread: BTreeMap::new(),
+        skipped: BTreeMap::new(),
         unordered_topics: Vec::new(),
         offset_table: BTreeMap::from([(
             queue(),

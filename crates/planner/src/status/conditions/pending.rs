@@ -27,7 +27,7 @@ impl View<'_, '_> {
     pub(super) fn pending_drain(&self) -> Option<&Waiting> {
         let waits_for_clients = |progress: &Progress| match progress {
             Progress::Waiting { reason, phase, .. } => *phase == "Draining" && DRAIN_WAITS.contains(reason),
-            Progress::Drained => false,
+            Progress::MovingLossCounts | Progress::Drained => false,
         };
         let is_pending = self.outcome.drains.values().all(waits_for_clients)
             && self.groups.iter().all(|group| group.state != GroupState::Removing);
