@@ -20,22 +20,34 @@ const CAMPAIGN: Duration = Duration::from_secs(20 * 60);
 
 #[test]
 fn every_acknowledged_message_reaches_every_consumer_group() {
+    run(size(Shape::short(), Shape::long()), |events| {
+        if size(false, true) {
+            schedule::run_long(events, seed(), CAMPAIGN)
+        } else {
+            schedule::run_short(events, seed())
+        }
+    });
+}
+
+#[test]
+#[ignore = "takes minutes; make chaos runs it"]
+fn no_message_is_repeated_after_its_acknowledgement_in_fifty_failovers() {
+    run(Shape::three_elected_replicas(), |events| schedule::run_failovers(events, seed(), 50));
+}
+
+/// Runs the workload during a schedule of events, and checks its record.
+fn run(shape: Shape, schedule: impl FnOnce(&mut Events<'_>) -> Result<(), String>) {
     // It is removed only after a success, so that a panic also leaves the logs.
     let dir = tempfile::Builder::new().prefix("gantry-ledger-").tempdir().unwrap().keep();
     println!("seed {}; the record and the logs are in {}", seed(), dir.display());
 
-    let shape = size(Shape::short(), Shape::long());
     let cluster = LocalCluster::start(&shape.manifest(), &dir);
     // Each message causes about a dozen deliveries. Several campaigns must fit on two cores with unoptimised servers.
     let interval = Duration::from_millis(size(1_000, 2_000));
     let mut workload = Workload::start(local_command(&cluster.addresses(), interval, &dir), &dir);
 
     let mut events = Events::new(cluster, shape, &mut workload);
-    let outcome = if size(false, true) {
-        schedule::run_long(&mut events, seed(), CAMPAIGN)
-    } else {
-        schedule::run_short(&mut events, seed())
-    };
+    let outcome = schedule(&mut events);
     let cluster = events.into_cluster();
 
     let mut failures = Vec::from_iter(outcome.err());

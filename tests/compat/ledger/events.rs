@@ -58,6 +58,18 @@ impl<'a> Events<'a> {
         self.fail(&self.cluster.master(group), fault);
     }
 
+    /// Kills a master and waits for the election. Returns whether another replica has won it.
+    pub fn replace_master(&mut self, group: u32) -> Result<bool, String> {
+        let killed = self.cluster.master(group);
+        let elections = self.cluster.elections();
+        self.fail(&killed, Fault::Kill);
+
+        if !self.wait(|events| events.cluster.elections() > elections) {
+            return Err(format!("no master was elected after {killed}"));
+        }
+        Ok(self.cluster.master(group) != killed)
+    }
+
     /// Injects a fault into a broker, the name server, the controller or the proxy.
     pub fn fail_any_member(&mut self, random: &mut Random, fault: Fault) {
         if let Some(member) = random.one_of(&Vec::from_iter(self.cluster.members().into_keys())) {

@@ -37,6 +37,7 @@ struct State {
     members: BTreeSet<String>,
     /// By broker name. Without an election, the master is the first member.
     elected: BTreeMap<String, String>,
+    elections: usize,
     edit: Edit,
     last_wait: String,
     unexpected_exits: Vec<String>,
@@ -108,6 +109,11 @@ impl LocalCluster {
     pub fn master(&self, group: u32) -> String {
         let name = broker_name(group);
         self.state().elected.get(&name).cloned().unwrap_or(format!("{name}-0"))
+    }
+
+    /// Returns the number of elections in all broker groups.
+    pub fn elections(&self) -> usize {
+        self.state().elections
     }
 
     /// Stops all processes, cleanly or as a crash would, and waits until the cluster is ready again.
@@ -188,7 +194,10 @@ impl State {
                     Some(Addresses { name_servers: field("name_server"), proxy: field("proxy") });
             }
             "ready" => self.members.extend([field("member")]),
-            "elected" => self.elected.extend([(field("group"), field("member"))]),
+            "elected" => {
+                self.elected.insert(field("group"), field("member"));
+                self.elections += 1;
+            }
             "died" if !field("how").contains("SIGKILL") => self.unexpected_exits.push(event.to_string()),
             "edit_accepted" => self.edit = Edit::Accepted,
             "as_wanted" if self.edit == Edit::Accepted => self.edit = Edit::Applied,

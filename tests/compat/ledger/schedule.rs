@@ -76,6 +76,23 @@ pub fn run_long(events: &mut Events<'_>, seed: u64, duration: Duration) -> Resul
     Ok(())
 }
 
+/// Kills masters until another replica has taken over `count` times.
+pub fn run_failovers(events: &mut Events<'_>, seed: u64, count: usize) -> Result<(), String> {
+    let mut random = Random::new(seed);
+    let groups = events.groups();
+
+    let mut failovers = 0;
+    for group in groups.iter().cycle().take(2 * count) {
+        sleep(Duration::from_millis(2_000 + random.below(3_000)));
+        failovers += usize::from(events.replace_master(*group)?);
+        if failovers == count {
+            sleep(FINAL_LOAD);
+            return Ok(());
+        }
+    }
+    Err(format!("only {failovers} of {} kills led to another master", 2 * count))
+}
+
 fn run_round(events: &mut Events<'_>, change: Change, random: &mut Random) -> Result<(), String> {
     let before = events.shape();
     let after = changed(before, change, random.one_of(&events.groups()));

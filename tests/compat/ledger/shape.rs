@@ -33,6 +33,10 @@ impl Shape {
         Shape { replication: Replication::Controller, scales_quickly: true, ..Shape::long() }
     }
 
+    pub fn three_elected_replicas() -> Shape {
+        Shape { replication: Replication::Controller, replicas: 3, ..Shape::long() }
+    }
+
     /// Starts with fixed masters, because no edit leaves the mode `Controller`.
     pub fn long() -> Shape {
         Shape {
