@@ -3,6 +3,7 @@
 
 mod broadcasts;
 pub(crate) mod dead_letters;
+mod first_readers;
 pub(crate) mod losses;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;
@@ -74,7 +75,7 @@ pub(crate) async fn inspect(
     let others = open_all(connections, &draining.other_masters).await?;
     let begin = replica::log_bounds(&master).await?.end;
     let mut snapshot = take_snapshot(master.clone(), others.clone()).await?;
-    snapshot.without_readers = snapshot.topics_without_group();
+    snapshot.without_readers = first_readers::awaited(&snapshot, &master).await?;
     mqtt::add_readers(&mut snapshot, (&draining.master.name, &master), &others).await?;
     broadcasts::add_offsets(&mut snapshot, &draining.master.name, &master).await?;
     let log_grew = replica::log_bounds(&master).await?.end != begin;

@@ -39,6 +39,8 @@ fn dead_letters_and_discarded_transactions_survive_a_scale_in() {
         let probe = leaving.call(RequestCode::SEND_MESSAGE_V2, &message("Probe", "0", "1", ""), b"x");
         probe.code == ResponseCode::NO_PERMISSION
     });
+    // The drain would wait for a reader of the probes that were stored.
+    leaving.succeed(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "Probe")], b"");
     leaving.send_back("G", &received[2], "-1");
     leaving.commit("G", 3);
     until("the broker group to be removed", || !removed.is_running());

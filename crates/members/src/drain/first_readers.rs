@@ -1,0 +1,49 @@
+//! Finds the topics whose messages wait for their first consumer group.
+
+use std::collections::BTreeSet;
+
+use client::{Client, now_ms, replica, survey};
+
+use super::remaining::Snapshot;
+use super::{QueryError, try_join_limited};
+
+const HOUR_MS: i64 = 3_600_000;
+
+/// Returns the topics without a consumer group that have a message within the retention time. Older messages must not
+/// count: retention keeps the last segment, and a read-only broker never fills it.
+pub(super) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTreeSet<String>, QueryError> {
+    let mut topics = snapshot.topics_without_group();
+    topics.retain(|name| snapshot.topics[name].queues.values().any(|queue| queue.min < queue.max));
+    if topics.is_empty() {
+        return Ok(topics);
+    }
+
+    let settings = replica::settings(master).await?;
+    let hours = settings.get("fileReservedTime").and_then(|hours| hours.parse().ok());
+    let queues = try_join_limited(topics.iter().map(|topic| survey::queues(master, topic))).await?;
+
+    let unexpired = topics.into_iter().zip(queues).filter(|(_, queues)| {
+        let mut filled = queues.values().filter(|queue| queue.min_offset < queue.max_offset);
+        filled.any(|queue| !is_expired(queue.last_update_timestamp, hours, now_ms()))
+    });
+    Ok(unexpired.map(|(topic, _)| topic).collect())
+}
+
+/// Returns whether a message is known to be older than the retention. Brokers report an unknown store time as 0.
+fn is_expired(stored_ms: i64, retention_hours: Option<u32>, now_ms: i64) -> bool {
+    stored_ms > 0 && retention_hours.is_some_and(|hours| now_ms - stored_ms > i64::from(hours) * HOUR_MS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_counts_until_it_is_known_to_have_expired() {
+        let cases = [(1, Some(2)), (HOUR_MS, Some(2)), (0, Some(2)), (1, None)];
+        assert_eq!(
+            cases.map(|(stored_ms, hours)| is_expired(stored_ms, hours, 3 * HOUR_MS)),
+            [true, false, false, false]
+        );
+    }
+}
