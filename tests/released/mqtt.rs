@@ -59,3 +59,16 @@ fn sessions_that_a_released_version_stored_continue() {
         assert!(cluster.stop(), "{}", cluster.printed().join("\n"));
     }
 }
+
+#[test]
+fn sessions_move_back_once_for_a_truncation_that_a_released_version_stored() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0.2.0-truncations");
+    let clock_s = fs::read_to_string(dir.join("clock")).unwrap().trim().parse().unwrap();
+    let (mut cluster, _) = start(&dir, "killed", clock_s);
+
+    // Both had read past the truncation. Only the second has connected since, and has received the first new message.
+    let next =
+        ["stale", "current"].map(|id| Client::resume(1883 + cluster.port_offset(), persistent(id)).0.line());
+    assert_eq!(next, ["Orders first", "Orders second"]);
+    assert!(cluster.stop(), "{}", cluster.printed().join("\n"));
+}
