@@ -187,6 +187,10 @@ impl Liveness {
                 .any(|heartbeat| heartbeat.has_room),
             successors,
             possible_loss: is_master && election.is_some_and(|election| election.possible_loss),
+            peer_ha_addresses: others
+                .clone()
+                .filter_map(|(id, _)| self.alive(view, *id)?.ha_address.clone())
+                .collect(),
             peers: others.map(|(id, member)| (*id, member.address.clone())).collect(),
             group_time_ms: self.group_time_ms(view),
         }

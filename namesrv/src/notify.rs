@@ -43,7 +43,7 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector,
 }
 
 async fn send(tls: &Connector, addr: &str, frame: &[u8]) -> std::io::Result<()> {
-    let mut stream = tls.connect(addr).await?;
+    let mut stream = tls.connect(&remoting::resolver::watch(addr)).await?;
     stream.write_all(frame).await?;
     stream.shutdown().await
 }

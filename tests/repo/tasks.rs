@@ -35,6 +35,7 @@ const CHECKED_IN_PLACE: &[&str] = &[
     "crates/daemon/src/signals.rs",
     "crates/daemon/src/tasks.rs",
     "crates/daemon/src/tls.rs",
+    "crates/remoting/src/resolver.rs",
     "crates/store/src/threads.rs",
     "operator/src/watch.rs",
 ];

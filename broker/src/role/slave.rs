@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use client::{CallError, Client, Connections};
 use daemon::tls::Kind;
+use remoting::resolver;
 use replication::wire::Hello;
 use replication::{FollowError, SlaveConfig, follow};
 use tokio::sync::watch;
@@ -238,7 +239,9 @@ impl SlaveTask<'_> {
         };
 
         let tls = self.broker.tls.connector();
-        let stream = match timeout(CONNECT_TIMEOUT, tls.connect_like(&joined.ha_address, joined.tls)).await {
+        let main_port = resolver::watch(&target.address);
+        let ha_port = resolver::watch(&joined.ha_address);
+        let stream = match timeout(CONNECT_TIMEOUT, tls.connect_like(&ha_port, joined.tls)).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(e)) => return EndReason::Unreachable(format!("connect to {}: {e}", joined.ha_address)),
             Err(_) => return EndReason::Unreachable(format!("connect to {}: timed out", joined.ha_address)),
@@ -269,7 +272,7 @@ impl SlaveTask<'_> {
             never = mark_caught_up(self.broker, &joined) => match never {},
             never = backfill::run(&master), if self.broker.failover.is_some() => match never {},
             () = moved(self.broker, self.link, &mut changes, Some(target)) => EndReason::Moved,
-            () = tls.until_upgradable(&target.address, kind) => EndReason::Moved,
+            () = tls.until_upgradable(&main_port, kind) => EndReason::Moved,
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use openraft::{BasicNode, ChangeMembers};
 use protocol::bodies::controller_status::Peer;
+use remoting::resolver;
 use tracing::{debug, info, warn};
 
 use super::network::Introduction;
@@ -21,6 +22,7 @@ pub async fn reconcile_membership(node: &Node) {
     let mut warnings = BTreeSet::new();
     loop {
         tokio::time::sleep(RECONCILE_INTERVAL).await;
+        keep_resolved(node);
         discover_addresses(node).await;
         while let Some(change) = next_change(node, &mut warnings).await {
             match tokio::time::timeout(COMMIT_TIMEOUT, node.raft.change_membership(change.clone(), false))
@@ -34,6 +36,12 @@ pub async fn reconcile_membership(node: &Node) {
             }
         }
     }
+}
+
+/// Keeps the names of all peers resolved. A follower has no connection to the others until it needs their votes.
+fn keep_resolved(node: &Node) {
+    node.settings.live().peers.iter().for_each(|address| resolver::keep(address));
+    node.peers().iter().for_each(|peer| resolver::keep(&peer.address));
 }
 
 /// Discovers the current addresses of peers. Only a leader can commit new addresses, and if most addresses changed at

@@ -75,5 +75,5 @@ mod mock_server;
 pub use connections::Connections;
 pub use error::RequestError;
 pub use protocol::signature::{Credentials, Secret, Signer};
-pub use remoting::tls;
 pub use remoting::{CallError, Client, ClientOptions, now_ms};
+pub use remoting::{resolver, tls};

@@ -137,6 +137,9 @@ impl Cluster {
     pub async fn watch(self: Arc<Self>) {
         let mut is_failing = false;
         loop {
+            // The others are first contacted when the first one fails.
+            self.name_servers.iter().for_each(|server| remoting::resolver::keep(&server.addr));
+
             let response =
                 self.query_name_servers(Request::new(RequestCode::GET_BROKER_CLUSTER_INFO, &NoFields)).await;
             match (&response, is_failing) {
@@ -158,6 +161,9 @@ impl Cluster {
     }
 
     fn on_listed(&self, group: &BrokerData) {
+        // Any of them may be the next master.
+        group.broker_addrs.values().for_each(|addr| remoting::resolver::keep(addr));
+
         let Some(addr) = group.broker_addrs.get(&MASTER_ID) else { return };
         let mut masters = self.masters.write();
         if let Some(same) = masters.get_mut(&group.broker_name).filter(|known| known.server.addr == *addr) {

@@ -157,7 +157,7 @@ impl AdminPorts {
         let request = request.header("host", &address).header("connection", "close").body(Full::new(body));
         let request = request.map_err(|error| error.to_string())?;
         let _permit = self.calls.acquire().await.map_err(|error| error.to_string())?;
-        let socket = timeout(CONNECT_TIMEOUT, connector.connect(&address)).await;
+        let socket = timeout(CONNECT_TIMEOUT, connector.connect(&client::resolver::watch(&address))).await;
         let socket =
             socket.unwrap_or_else(|late| Err(late.into())).map_err(|error| format!("connect: {error}"))?;
         let opened = hyper::client::conn::http1::handshake(TokioIo::new(socket)).await;

@@ -19,6 +19,7 @@ use tokio::task::JoinSet;
 
 use crate::incoming::{Incoming, OnRequest, Response, ResponseSink, ServerRequest};
 use crate::parts::{self, MAX_SPLIT_BYTES};
+use crate::resolver::{self, Endpoint};
 
 /// Maximum capacity of the write buffer that an idle connection retains.
 const MAX_IDLE_WRITE_BUFFER: usize = 64 * 1024;
@@ -120,10 +121,11 @@ struct State {
 }
 
 impl Client {
-    /// Connects to `host:port`.
+    /// Connects to `host:port`, at its last known addresses; see [`resolver`].
     pub async fn connect(addr: &str, options: ClientOptions) -> Result<Client, CallError> {
         let fail = |source| CallError::Connect { addr: addr.to_owned(), source };
-        let stream = tokio::time::timeout(options.connect_timeout, Box::pin(options.tls.connect(addr)))
+        let server = resolver::watch(addr);
+        let stream = tokio::time::timeout(options.connect_timeout, Box::pin(options.tls.connect(&server)))
             .await
             .map_err(|_| fail(std::io::ErrorKind::TimedOut.into()))?
             .map_err(fail)?;
@@ -137,7 +139,7 @@ impl Client {
             kind: stream.kind(),
             outdated: watch::Sender::new(false),
         });
-        let task = JoinSet::from_iter([drive(stream, inner.clone())]);
+        let task = JoinSet::from_iter([drive(stream, server, inner.clone())]);
         Ok(Client { inner, _task: Arc::new(task) })
     }
 
@@ -387,10 +389,10 @@ impl ResponseSink for Inner {
     }
 }
 
-/// Reads responses and writes requests until the connection is lost.
-async fn drive(mut stream: Socket, inner: Arc<Inner>) {
+/// Reads responses and writes requests until the connection is lost. `server` stays resolved meanwhile.
+async fn drive(mut stream: Socket, server: Endpoint, inner: Arc<Inner>) {
     let watch_tls = async {
-        inner.options.tls.until_upgradable(&inner.addr, inner.kind).await;
+        inner.options.tls.until_upgradable(&server, inner.kind).await;
         inner.outdated.send_replace(true);
         std::future::pending().await
     };

@@ -5,6 +5,7 @@
 //! - [`containment`]: marks the tasks whose panic ends a connection instead of the server
 //! - [`mailbox`]: lets other tasks send frames on a connection or wake its suspended requests
 //! - [`client`]: sends requests and matches responses by opaque id
+//! - [`resolver`]: the last known addresses of host names, so that no connection waits for DNS
 //! - `read_buffer`: the input of a server connection
 //! - `incoming`: a client's in-place decoding of responses and of server-to-client requests
 //! - `parts`: chunking of responses that are larger than a frame
@@ -36,6 +37,7 @@ mod open_files;
 mod parts;
 pub mod port_limit;
 mod read_buffer;
+pub mod resolver;
 pub mod server;
 pub mod shares;
 mod slots;

@@ -16,6 +16,15 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval for a peer that presented another certificate. It is probably a Java server, which logs each attempt.
 const UNKNOWN_PEER_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 
+/// A server to connect to. The implementation resolves its name.
+pub trait Remote: Sync {
+    /// Returns `host:port`. The host is the name that a server's certificate must have.
+    fn address(&self) -> &str;
+
+    /// Opens a TCP connection.
+    fn open(&self) -> impl Future<Output = io::Result<TcpStream>> + Send;
+}
+
 /// Opens connections; the default opens plain ones. Two connectors are equal if they share the same policy handle.
 #[derive(Clone, Default)]
 pub struct Connector(pub(crate) Option<Tls>);
@@ -53,19 +62,19 @@ impl Connector {
         Ok(ClientTls::new(trust, identity.as_ref(), server_name)?.into())
     }
 
-    /// Connects to `host:port`. The caller applies the timeout.
+    /// Connects to a server. The caller applies the timeout.
     ///
     /// # Errors
     /// The connection failed, or cannot be protected as the policy requires.
-    pub async fn connect(&self, addr: &str) -> io::Result<Socket> {
-        let (mut tcp, policy) = (dial(addr).await?, self.policy());
+    pub async fn connect(&self, remote: &impl Remote) -> io::Result<Socket> {
+        let (mut tcp, policy) = (dial(remote).await?, self.policy());
         if policy.internal == Mode::Enforcing || policy.member_sides().is_some() {
-            match handshake(&policy, Kind::Member, tcp, addr).await {
-                Err(_) if policy.internal == Mode::Permissive => tcp = dial(addr).await?,
+            match handshake(&policy, Kind::Member, tcp, remote).await {
+                Err(_) if policy.internal == Mode::Permissive => tcp = dial(remote).await?,
                 outcome => return outcome,
             }
         }
-        handshake(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, addr).await
+        handshake(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, remote).await
     }
 
     /// Connects to a members-only port of a peer whose main port accepted a connection of kind `known`. Never attempts
@@ -73,7 +82,7 @@ impl Connector {
     ///
     /// # Errors
     /// The connection failed, or cannot be protected as the policy requires.
-    pub async fn connect_like(&self, addr: &str, known: Kind) -> io::Result<Socket> {
+    pub async fn connect_like(&self, remote: &impl Remote, known: Kind) -> io::Result<Socket> {
         let policy = self.policy();
         let kind = match known {
             Kind::Member if policy.member_sides().is_some() => Kind::Member,
@@ -82,17 +91,17 @@ impl Connector {
             }
             _ => Kind::Plain,
         };
-        handshake(&policy, kind, dial(addr).await?, addr).await
+        handshake(&policy, kind, dial(remote).await?, remote).await
     }
 
-    /// Returns whether a member handshake with `host:port` succeeds.
-    pub async fn reaches(&self, addr: &str) -> bool {
-        self.probe(addr).await.is_ok()
+    /// Returns whether a member handshake with the server succeeds.
+    pub async fn reaches(&self, remote: &impl Remote) -> bool {
+        self.probe(remote).await.is_ok()
     }
 
-    /// Resolves when a connection of this kind to `host:port` should be replaced by a better protected one. Cancel
+    /// Resolves when a connection of this kind to the server should be replaced by a better protected one. Cancel
     /// safe.
-    pub async fn until_upgradable(&self, addr: &str, kind: Kind) {
+    pub async fn until_upgradable(&self, remote: &impl Remote, kind: Kind) {
         let Some(tls) = self.0.as_ref().filter(|_| kind != Kind::Member) else {
             return std::future::pending().await;
         };
@@ -101,7 +110,7 @@ impl Connector {
         };
         tls.until(|policy| is_required(policy) || policy.member_sides().is_some()).await;
         let is_possible = async {
-            while let Err(e) = self.probe(addr).await {
+            while let Err(e) = self.probe(remote).await {
                 sleep(if e.kind() == io::ErrorKind::InvalidData {
                     UNKNOWN_PEER_PROBE_INTERVAL
                 } else {
@@ -118,9 +127,9 @@ impl Connector {
         }
     }
 
-    async fn probe(&self, addr: &str) -> io::Result<Socket> {
+    async fn probe(&self, remote: &impl Remote) -> io::Result<Socket> {
         let policy = self.policy();
-        let attempt = async { handshake(&policy, Kind::Member, dial(addr).await?, addr).await };
+        let attempt = async { handshake(&policy, Kind::Member, dial(remote).await?, remote).await };
         timeout(policy.handshake_timeout, attempt).await?
     }
 
@@ -129,13 +138,14 @@ impl Connector {
     }
 }
 
-async fn dial(addr: &str) -> io::Result<TcpStream> {
-    let tcp = TcpStream::connect(addr).await?;
+async fn dial(remote: &impl Remote) -> io::Result<TcpStream> {
+    let tcp = remote.open().await?;
     tcp.set_nodelay(true)?;
     Ok(tcp)
 }
 
-async fn handshake(policy: &Policy, kind: Kind, tcp: TcpStream, addr: &str) -> io::Result<Socket> {
+async fn handshake(policy: &Policy, kind: Kind, tcp: TcpStream, remote: &impl Remote) -> io::Result<Socket> {
+    let addr = remote.address();
     let (side, settings, hint) = match kind {
         Kind::Plain => return Ok(tcp.into()),
         Kind::Client => (

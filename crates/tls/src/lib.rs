@@ -21,7 +21,7 @@ pub mod testing;
 
 pub use acceptor::{Acceptor, Admission, Reason, Rejected};
 pub use configs::{ClientAuth, ClientTls, MemberTls, ServerTls, Trust};
-pub use connector::Connector;
+pub use connector::{Connector, Remote};
 pub use pem::{Authorities, Error, Identity};
 pub use policy::{Kind, Mode, Policy, Port, Tls};
 pub use socket::Socket;

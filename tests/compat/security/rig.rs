@@ -206,7 +206,7 @@ impl Fixture {
         self.runtime.spawn(async move {
             while let Ok((mut near, _)) = listener.accept().await {
                 if let (Ok(()), Ok(mut far)) =
-                    (near.set_nodelay(true), tls.connect(&target.to_string()).await)
+                    (near.set_nodelay(true), tls.connect(&client::resolver::watch(&target.to_string())).await)
                 {
                     tokio::spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
                 }

@@ -8,7 +8,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::ExtWriter;
 use protocol::json::JsonBody;
 use protocol::requests::EncodeExt;
-use remoting::{CallError, Client, ClientOptions, OnRequest};
+use remoting::{CallError, Client, ClientOptions, OnRequest, resolver};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -65,6 +65,8 @@ impl Controllers {
     ) -> LeaderResponse {
         let request = Arc::new(Request { code, token: token(broker).await?, body, request_timeout });
         let addresses = broker.live.load().controllers.clone();
+        // Any of them may be the next leader.
+        addresses.iter().for_each(|address| resolver::keep(address));
 
         // Keep the old connection open until a heartbeat has arrived on the new one, or the leader would consider this
         // broker dead.

@@ -10,6 +10,7 @@ use protocol::bodies::failover::{
 };
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
+use remoting::resolver;
 use replication::sync_set::{SetChange, SyncSet};
 use store::retention::Keep;
 use tokio::time::sleep;
@@ -137,6 +138,7 @@ impl Reporter {
             has_gaps: store.first_hole().is_some() || !self.broker.repairs.damaged_tables().is_empty(),
             has_room: store.has_room(0),
             wall_ms: clock::wall_ms().max(0) as u64,
+            ha_address: self.broker.config.ha.address.clone(),
         };
 
         let assignment = self.call(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await?;
@@ -209,6 +211,10 @@ impl Reporter {
         let member = self.failover.member;
         self.failover.assignment.send_replace(Some((assignment.clone(), sent)));
         self.with_set(|set, _| set.on_assignment(assignment, sent));
+
+        // Any of them may be the next master.
+        let peers = assignment.peers.values().chain(&assignment.peer_ha_addresses);
+        peers.for_each(|address| resolver::keep(address));
 
         let (target_role, grant) = decide_target_role(member, assignment);
         self.broker.role.assign(target_role, grant);

@@ -93,6 +93,9 @@ pub struct Heartbeat {
     pub has_room: bool,
     /// Its wall clock, ms since 1970; 0 from a release that does not report it.
     pub wall_ms: u64,
+    /// Its `haAddress`, if that is set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ha_address: Option<String>,
 }
 
 /// A master's request to change the sync state set. If it is granted, the version increases even if the set is
@@ -142,6 +145,9 @@ pub struct Assignment {
     pub possible_loss: bool,
     /// The addresses of the other members that are alive.
     pub peers: BTreeMap<MemberId, String>,
+    /// Their [`Heartbeat::ha_address`], so that a slave can resolve the name before one of them is elected.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub peer_ha_addresses: Vec<String>,
     /// The time on which most clocks of the group and its controller agree, ms since 1970.
     pub group_time_ms: Option<u64>,
 }

@@ -74,13 +74,14 @@ async fn a_configured_certificate_replaces_the_self_signed_one_and_can_be_enforc
     std::fs::write(&file, "").unwrap();
     let w = Fixture::start(&[("tls.config.file", file.to_str().unwrap())]).await;
     let verifying = tls::Connector::client(authority.pem().as_bytes(), None, None).unwrap();
-    assert!(verifying.connect(&w.addr).await.err().unwrap().to_string().contains("UnknownIssuer"));
+    let server = remoting::resolver::watch(&w.addr);
+    assert!(verifying.connect(&server).await.err().unwrap().to_string().contains("UnknownIssuer"));
     w.sync().await;
     std::fs::write(dir.path().join("crt"), issued.certificate).unwrap();
     std::fs::write(dir.path().join("key"), issued.key).unwrap();
     std::fs::write(file, "tls.server.mode=enforcing\ntls.server.certPath=crt\ntls.server.keyPath=key")
         .unwrap();
-    until(async || verifying.connect(&w.addr).await.is_ok()).await;
+    until(async || verifying.connect(&server).await.is_ok()).await;
     until(async || w.channel.start("Heartbeat", ()).await.is_err()).await;
     let plain = async { Channel::connect(&w.addr, "plain").await?.start("Heartbeat", ()).await };
     assert!(plain.await.is_err());

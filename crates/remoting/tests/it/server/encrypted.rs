@@ -217,7 +217,8 @@ async fn buffered_tls_data_is_sent_while_the_writer_only_reads() {
     let (addr, connector) = (listener.local_addr().unwrap().to_string(), fixture.tls.connector());
     let accept =
         async { fixture.tls.acceptor(Port::Members).accept(listener.accept().await.unwrap().0).await };
-    let (mut near, mut far) = tokio::try_join!(connector.connect(&addr), accept).unwrap();
+    let server = remoting::resolver::watch(&addr);
+    let (mut near, mut far) = tokio::try_join!(connector.connect(&server), accept).unwrap();
     let (chunk, mut written) = (pattern(60_000), Vec::new());
     while let Ok(taken) = tokio::time::timeout(Duration::from_millis(100), near.write(&chunk)).await {
         written.extend_from_slice(&chunk[..taken.unwrap()]);
