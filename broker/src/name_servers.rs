@@ -10,16 +10,16 @@
 //! | `registration` | builds the registration requests |
 //! | `frames` | splits a registration into frames |
 //! | `name_server` | the task for one name server |
-//! | `resolver` | resolves a name server's address |
+//! | `addresses` | decides at which addresses of a name the broker is registered |
 //! | `registered` | defers responses until the name servers know a topic |
 //! | `logging` | decides what is logged about registration failures |
 
+mod addresses;
 mod frames;
 mod logging;
 mod name_server;
 pub mod registered;
 mod registration;
-mod resolver;
 mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +36,7 @@ use tracing::info;
 use crate::broker::Broker;
 use crate::role::Role;
 use crate::role::slave::Addresses;
+use addresses::AddressesInUse;
 use name_server::{Event, Membership, NameServer, Report};
 use registration::Registrations;
 pub use wait::after_registration;
@@ -44,7 +45,7 @@ pub use wait::after_registration;
 const DEBOUNCE: Duration = Duration::from_millis(5);
 /// How long a name server keeps getting registrations after its removal from the list. Clients learn of the new list
 /// later, and the operator keeps it running for a minute; without registrations it would report that topics do not
-/// exist.
+/// exist. It is also the time for an address that a name no longer resolves to, and so outlasts the caches of DNS.
 const LINGER: Duration = Duration::from_secs(90);
 /// Capacity of the channel for reports from the name server tasks.
 const MAX_REPORTS: usize = 64;
@@ -69,9 +70,11 @@ pub async fn run_lingering(
         tasks: BTreeMap::new(),
         spawn_count: 0,
         masters: BTreeMap::new(),
+        in_use: watch::Sender::default(),
+        linger,
         registered,
     };
-    supervisor.sync_tasks(linger);
+    supervisor.sync_tasks();
 
     let mut next_round = Instant::now() + broker.config.register_period;
     loop {
@@ -95,7 +98,7 @@ pub async fn run_lingering(
             next_round = Instant::now() + broker.config.register_period;
         }
         supervisor.rounds.send_modify(|period| *period += u64::from(is_periodic));
-        supervisor.sync_tasks(linger);
+        supervisor.sync_tasks();
     }
 
     // Unblock tasks that are waiting to send a report.
@@ -112,6 +115,8 @@ struct Supervisor {
     spawn_count: u64,
     /// The name servers at which the broker is registered, with the master's addresses that each last returned.
     masters: BTreeMap<String, Option<Addresses>>,
+    in_use: watch::Sender<AddressesInUse>,
+    linger: Duration,
     registered: watch::Sender<bool>,
 }
 
@@ -131,7 +136,7 @@ impl Supervisor {
     }
 
     /// Starts tasks for name servers that were added to the list, and lets removed ones linger.
-    fn sync_tasks(&mut self, linger: Duration) {
+    fn sync_tasks(&mut self) {
         let live = self.broker().live.load();
         let wanted: BTreeSet<String> =
             live.name_servers.iter().chain(live.external_in_effect()).cloned().collect();
@@ -152,7 +157,7 @@ impl Supervisor {
                 }
                 (false, None) => {
                     info!(name_server = name, "name server removed from the list");
-                    let linger = if handle.external { Duration::ZERO } else { linger };
+                    let linger = if handle.external { Duration::ZERO } else { self.linger };
                     handle.unregister_at = Some(Instant::now() + linger);
                     handle.membership.send_replace(Membership::Lingering);
                     removed.push(name.clone());
@@ -183,6 +188,8 @@ impl Supervisor {
             rounds: self.rounds.subscribe(),
             membership: membership.subscribe(),
             reports: self.report.clone(),
+            in_use: self.in_use.clone(),
+            linger: self.linger,
         };
         let task = tokio::spawn(tasks::named("registration", name_server.serve()));
         self.tasks.insert(name, TaskHandle { number, external, membership, unregister_at: None, task });
@@ -270,15 +277,17 @@ mod tests {
             tasks: BTreeMap::new(),
             spawn_count: 0,
             masters: BTreeMap::new(),
+            in_use: watch::Sender::default(),
+            linger: LINGER,
             registered: watch::Sender::new(false),
         };
         let number = |supervisor: &Supervisor| supervisor.tasks[&name].number;
-        supervisor.sync_tasks(LINGER);
+        supervisor.sync_tasks();
         let first = number(&supervisor);
         let task = &mut supervisor.tasks.get_mut(&name).unwrap().task;
         task.abort();
         let _ = task.await;
-        supervisor.sync_tasks(LINGER);
+        supervisor.sync_tasks();
         let second = number(&supervisor);
         assert_ne!(first, second);
         for (reporter, wanted) in [(first, second), (second, second + 1)] {

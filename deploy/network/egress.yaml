@@ -43,6 +43,19 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
+metadata: { name: orders-egress-namesrv, namespace: mq }
+spec:
+  podSelector:
+    matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: namesrv }
+  policyTypes: [Egress]
+  egress:
+  - to:
+    - podSelector:
+        matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: namesrv }
+    ports: [{ port: 9876 }]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
 metadata: { name: orders-egress-controller, namespace: mq }
 spec:
   podSelector:

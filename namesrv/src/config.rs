@@ -29,6 +29,8 @@ config_struct! {
         pub access: daemon::access::Settings = unprinted(daemon::access::Settings::read),
         pub health_port: u16 = key::healthPort,
         pub warm_up: Duration = key::warmUpMillis,
+        pub warm_up_peers: Vec<String> = key::warmUpPeers.list("host:port, several separated by ;", addresses),
+        pub warm_up_known_brokers: Duration = key::warmUpKnownBrokersMillis,
         pub require_brokers: bool = key::requireBrokers,
         pub kv_config_path: PathBuf = key::kvConfigPath.path_or(default_kv_config_path),
         pub name_servers: Vec<String> = key::namesrvAddr.list("host:port, several separated by ;", addresses),
@@ -186,6 +188,7 @@ mod tests {
         let text = "listenPort=1\nbindAddress=::1\nlogFormat=json\nsupportActingMaster=true\nenableTopicList=false\n\
                     waitSecondsForService=7\nkvConfigPath=/x y/kv\nconfigStorePath=/z\nmaxBufferedBytes=32MiB\n\
                     listenerPorts=external=9877,other=9878\nwarmUpMillis=10000\nrequireBrokers=true\n\
+                    warmUpPeers=all:9876\nwarmUpKnownBrokersMillis=5\n\
                     namesrvAddr=a:9876;[fd00::1]:9876\nkvConfigWaitMillis=1\nproxyProtocolFrom=none\n";
         let config = Config::from_properties(&pairs(text)).unwrap();
         assert_eq!(Config::from_properties(&config.to_properties()), Ok(config.clone()));

@@ -7,6 +7,7 @@
 //! - [`name_server`]: shared state; [`routes`]: the route table (no I/O); [`kv_config`]: the persisted KV configuration
 //! - [`peers`]: fetches the KV configuration from the other name servers at startup
 //! - [`notify`]: notifies brokers of a new minimum broker id; [`persist`]: file replacement; [`warm_up`]: readiness
+//! - `known_brokers`: the brokers that the other name servers list, for the warm-up
 //! - [`standby`]: sends clients to another name server while no broker is registered
 //!
 //! The name server never handles messages and never queries a broker. It relies only on what brokers report.
@@ -16,6 +17,7 @@ mod administrators;
 pub mod config;
 pub mod error;
 pub mod handlers;
+mod known_brokers;
 pub mod kv_config;
 pub mod metrics;
 pub mod name_server;

@@ -13,6 +13,7 @@ use tracing::{info, warn};
 
 use crate::administrators::Administrators;
 use crate::config::{Config, Live};
+use crate::known_brokers::KnownBrokers;
 use crate::kv_config::KvConfig;
 use crate::routes::{ConnectionId, MinBrokerIdChange, RemovedBroker, Routes};
 use crate::standby::RouteClients;
@@ -86,11 +87,15 @@ impl NameServer {
         self.settings.read().live
     }
 
-    /// Returns the number of registered brokers and when the newest one registered.
-    #[must_use]
-    pub fn warm_up_progress(&self) -> Progress {
+    /// Compares the registered brokers with those that the other name servers list.
+    pub(crate) fn warm_up_progress(&self, known: &KnownBrokers) -> Progress {
         let routes = self.routes.read();
-        Progress { brokers: routes.live_brokers(), last_joined_at: routes.last_joined_at() }
+        Progress {
+            brokers: routes.live_brokers(),
+            last_joined_at: routes.last_joined_at(),
+            missing: known.missing_in(&routes.cluster_info()),
+            awaits_peers: known.is_pending(),
+        }
     }
 
     /// Returns whether any broker is registered.

@@ -9,7 +9,7 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{DecodeExt, KvNamespace, KvNamespaceReply};
-use remoting::{Client, ClientOptions};
+use remoting::{CallError, Client, ClientOptions};
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
@@ -17,7 +17,7 @@ use crate::kv_config::{History, ORDER_TOPIC_CONFIG};
 use crate::name_server::NameServer;
 
 /// Timeout for connecting to a peer, and for its response.
-const TIMEOUT: Duration = Duration::from_secs(2);
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -39,6 +39,13 @@ pub async fn sync_kv_config(server: &Arc<NameServer>) {
     }
 }
 
+/// Connects to another name server.
+pub async fn connect(server: &NameServer, addr: &str) -> Result<Client, CallError> {
+    let options =
+        ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
+    Client::connect(addr, options).await
+}
+
 async fn sync_from(addr: String, server: Arc<NameServer>) {
     loop {
         if let Some(remote) = fetch(&server, &addr).await {
@@ -56,9 +63,7 @@ async fn sync_from(addr: String, server: Arc<NameServer>) {
 /// Fetches a name server's KV configuration, or returns `None` if it does not respond yet. A Java name server returns
 /// only the order configurations.
 async fn fetch(server: &NameServer, addr: &str) -> Option<History> {
-    let options =
-        ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
-    let client = Client::connect(addr, options).await.ok()?;
+    let client = connect(server, addr).await.ok()?;
 
     let request = KvNamespace { namespace: ORDER_TOPIC_CONFIG.into(), whole: Some(true) };
     let response = client.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &request, b"", TIMEOUT).await.ok()?;

@@ -15,13 +15,14 @@ use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
 use tokio::net::TcpListener;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::config::Config;
+use crate::known_brokers::KnownBrokers;
 use crate::kv_config::{KvConfig, LoadError};
 use crate::name_server::NameServer;
 use crate::router::Router;
-use crate::warm_up::WarmUp;
+use crate::warm_up::{MaxWait, WarmUp};
 use crate::{metrics, notify, peers, warm_up};
 
 /// How often to check for new brokers during warm-up.
@@ -154,8 +155,9 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 async fn report_readiness(server: &Arc<NameServer>, health: &Health, shutdown: &Shutdown) {
     let begin = async {
         health.set_not_ready("fetching the kv config from the other name servers (kvConfigWaitMillis)");
+        let known = KnownBrokers::watch(server);
         peers::sync_kv_config(server).await;
-        warm_up(server, health).await;
+        warm_up(server, &known, health).await;
     };
     tokio::select! {
         () = begin => shutdown.wait().await,
@@ -167,14 +169,21 @@ async fn report_readiness(server: &Arc<NameServer>, health: &Health, shutdown: &
 }
 
 /// Waits for brokers to register, then marks the server as ready. It stays ready until shutdown.
-async fn warm_up(server: &NameServer, health: &Health) {
+async fn warm_up(server: &NameServer, known: &KnownBrokers, health: &Health) {
     loop {
         let now = tokio::time::Instant::now().into_std();
-        let progress = server.warm_up_progress();
-        let max_wait = server.settings().warm_up;
+        let progress = server.warm_up_progress(known);
+        let settings = server.settings();
+        let max_wait = MaxWait { unknown: settings.warm_up, known: settings.warm_up_known_brokers };
 
         match warm_up::decide(server.started, max_wait, &progress, now) {
             WarmUp::Over => {
+                if let Some(first) = progress.missing.first() {
+                    warn!(
+                        missing = progress.missing.len(),
+                        "ready without brokers that other name servers list, such as {first} (warmUpKnownBrokersMillis); check that they reach this server"
+                    );
+                }
                 health.set_ready();
                 info!(brokers = progress.brokers, "name server ready");
                 return;

@@ -64,7 +64,6 @@ const FINITE_WORK: &[&str] = &[
     "broker/src/connection/forward/upstream.rs",
     "broker/src/lite/pop.rs",
     "broker/src/metrics/sampler.rs",
-    "broker/src/name_servers/resolver.rs",
     "broker/src/pop/assignment.rs",
     "broker/src/role/controller_mode/controllers.rs",
     "cli/local/src/kept_ports.rs",

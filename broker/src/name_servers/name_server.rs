@@ -1,22 +1,27 @@
-//! The registration task for one name server: resolves its name, registers in every round, reconnects when the
-//! connection is lost or the name resolves to another address, and unregisters at the end.
+//! The registration task for one name server: registers in every round, reconnects when the connection is lost, and
+//! unregisters at the end. It has a second connection while the name resolves to another address than the first one's.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use client::namesrv::{self, Registered};
+use futures::future::join_all;
+use parking_lot::Mutex;
 use protocol::bodies::data_version::DataVersion;
 use protocol::json::JsonBody;
+use remoting::resolver::{self, Endpoint};
 use remoting::{Client, ClientOptions};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
+use super::addresses::{AddressesInUse, Slot};
 use super::frames::Frames;
 use super::logging::{LogEvent, StateLogger};
 use super::registration::{Registration, Registrations, Scope, decide_topics, identity};
-use super::resolver::Resolver;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::role::slave::Addresses;
@@ -74,11 +79,27 @@ pub(super) struct NameServer {
     pub(super) rounds: watch::Receiver<u64>,
     pub(super) membership: watch::Receiver<Membership>,
     pub(super) reports: mpsc::Sender<Report>,
+    /// Shared by the tasks of all name servers.
+    pub(super) in_use: watch::Sender<AddressesInUse>,
+    /// How long the broker stays registered at an address to which the name no longer resolves.
+    pub(super) linger: Duration,
+}
+
+/// What the two slots of a task share.
+struct Shared {
+    endpoint: Endpoint,
+    options: ClientOptions,
+    /// Held by the slot that opens the next connection.
+    turn: tokio::sync::Mutex<()>,
+    logger: Mutex<StateLogger>,
+    /// The number of consecutive connections on which no registration succeeded.
+    rejections: AtomicU32,
 }
 
 /// A connection to the name server and the registration state on it.
 struct Connected {
     client: Client,
+    peer: SocketAddr,
     /// The broker address last sent on this connection.
     sent_address: Option<String>,
     /// Whether any registration has succeeded on this connection.
@@ -101,70 +122,126 @@ struct Sent {
 
 impl NameServer {
     /// Keeps the broker registered until it must leave, then unregisters.
-    pub(super) async fn serve(mut self) {
-        let mut connected = None;
+    pub(super) async fn serve(self) {
+        // Another cluster knows neither the members' certificate nor the inner user.
+        let options =
+            if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
+        let shared = Shared {
+            endpoint: resolver::watch(&self.name),
+            options,
+            turn: tokio::sync::Mutex::default(),
+            logger: Mutex::default(),
+            rejections: AtomicU32::new(0),
+        };
+
+        let slots = [false, true].map(|is_second| Slot { task: self.number, is_second });
+        let mut first = None;
+        let mut second = None;
         let mut membership = self.membership.clone();
         tokio::select! {
             // Unregistering takes priority over another registration.
             biased;
             _ = membership.wait_for(|membership| *membership == Membership::Leaving) => {}
-            () = self.keep_registered(&mut connected) => {}
+            () = self.keep_registered(&shared, slots[0], &mut first) => {}
+            () = self.keep_registered(&shared, slots[1], &mut second) => {}
         }
 
-        if let Some(connected) = connected {
-            self.unregister(&connected).await;
-        }
+        join_all(first.iter().chain(&second).map(|connected| self.unregister(connected))).await;
+        self.in_use.send_modify(|in_use| slots.into_iter().for_each(|slot| in_use.release(slot)));
         self.report(Event::Stopped).await;
     }
 
-    async fn keep_registered(&mut self, slot: &mut Option<Connected>) {
-        let mut resolver = Resolver::new(&self.name);
-        let mut logger = StateLogger::default();
-        let mut failures = 0;
+    /// Uses one slot whenever it is needed. Returns when a name server that is not listed has no registration left.
+    async fn keep_registered(&self, shared: &Shared, slot: Slot, connection: &mut Option<Connected>) {
         loop {
-            let Err(error) = self.register_loop(slot, &mut resolver, &mut logger).await;
-            let was_rejected = slot.take().is_some_and(|connected| !connected.is_registered);
-            failures = if was_rejected { u32::saturating_add(failures, 1) } else { 0 };
-            if *self.membership.borrow() != Membership::Listed {
-                return;
+            let mut turn = Some(shared.turn.lock().await);
+            let ended = match self.connect(shared, slot).await {
+                Ok(connected) => {
+                    turn = None;
+                    self.register_loop(shared, slot, connection.insert(connected)).await
+                }
+                Err(error) => Err(error),
+            };
+
+            let was_rejected = connection.take().is_some_and(|connected| !connected.is_registered);
+            let rejections = if was_rejected { shared.rejections.load(Relaxed).saturating_add(1) } else { 0 };
+            shared.rejections.store(rejections, Relaxed);
+            self.in_use.send_modify(|in_use| in_use.set_registered(slot, false));
+
+            if let Err(error) = ended {
+                shared.endpoint.refresh();
+                if !self.in_use.borrow().is_sibling_registered(slot) {
+                    if *self.membership.borrow() != Membership::Listed {
+                        return;
+                    }
+                    self.log_failure(shared, &error);
+                    self.report(Event::NotRegistered).await;
+                }
+                // The turn or the address is still held, so the other slot does not retry any sooner.
+                sleep(retry_after(rejections)).await;
             }
 
-            let name_server = &self.name;
-            match logger.on_failed(Instant::now()) {
-                Some(LogEvent::StillFailing) => warn!(name_server, "still not registered, retrying: {error}"),
-                Some(_) => info!(name_server, "not registered, retrying: {error}"),
-                None => {}
-            }
-
-            self.report(Event::NotRegistered).await;
-            sleep(retry_after(failures)).await;
+            self.in_use.send_modify(|in_use| in_use.release(slot));
+            drop(turn);
         }
     }
 
-    /// Connects and registers in every round, until an error occurs.
+    /// Waits until the name has addresses that need a connection, and connects to the first that is reachable.
+    async fn connect(&self, shared: &Shared, slot: Slot) -> Result<Connected, String> {
+        let mut changes = self.in_use.subscribe();
+        let wanted = loop {
+            let answer = shared.endpoint.resolve().await.map_err(|e| e.to_string())?;
+            let mut wanted = answer.clone();
+            changes.mark_unchanged();
+            wanted.retain(|peer| changes.borrow().should_connect(slot, *peer, &answer));
+            if !wanted.is_empty() {
+                break wanted;
+            }
+
+            tokio::select! {
+                () = shared.endpoint.looked_up() => {}
+                _ = changes.changed() => {}
+            }
+        };
+
+        let mut error = String::new();
+        for peer in wanted {
+            match connect_to(&shared.options, peer).await {
+                Ok(client) => {
+                    self.in_use.send_modify(|in_use| in_use.on_connected(slot, peer, Instant::now()));
+                    return Ok(Connected {
+                        client,
+                        peer,
+                        sent_address: None,
+                        is_registered: false,
+                        last: None,
+                    });
+                }
+                Err(e) => error = e,
+            }
+        }
+        Err(error)
+    }
+
+    /// Registers in every round, until an error occurs or the broker has left the address.
     async fn register_loop(
-        &mut self,
-        slot: &mut Option<Connected>,
-        resolver: &mut Resolver,
-        logger: &mut StateLogger,
-    ) -> Result<std::convert::Infallible, String> {
-        // Another cluster knows neither the members' certificate nor the inner user.
-        let options =
-            if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
-        let (client, peer) = connect(&options, resolver).await?;
-        let connected =
-            slot.insert(Connected { client, sent_address: None, is_registered: false, last: None });
-        let moved = || format!("its name no longer resolves to {peer}");
+        &self,
+        shared: &Shared,
+        slot: Slot,
+        connected: &mut Connected,
+    ) -> Result<(), String> {
+        let mut rounds = self.rounds.clone();
+        let peer = connected.peer;
 
         loop {
-            let period = *self.rounds.borrow_and_update();
+            let period = *rounds.borrow_and_update();
             let registration = if self.external {
                 self.registrations.external(&self.name)
             } else {
                 Some(self.registrations.internal())
             };
             let Some(registration) = registration else {
-                self.rounds.changed().await.map_err(|e| e.to_string())?;
+                rounds.changed().await.map_err(|e| e.to_string())?;
                 continue;
             };
 
@@ -172,31 +249,61 @@ impl NameServer {
             // A name server drops a broker when its connection closes, so keep the old connection until the new one has
             // registered.
             let outdated = if connected.client.is_outdated() {
-                Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?))
+                Some(std::mem::replace(&mut connected.client, connect_to(&shared.options, peer).await?))
             } else {
                 None
             };
 
-            let (registered, generation) = tokio::select! {
-                result = connected.update_registration(broker, &registration, period, self.external) => result?,
-                () = resolver.moved_from(peer) => return Err(moved()),
-            };
+            let (registered, generation) =
+                connected.update_registration(broker, &registration, period, self.external).await?;
             drop(outdated);
 
-            connected.is_registered = true;
-            match logger.on_registered() {
-                Some(LogEvent::Registered) => info!(name_server = self.name, %peer, "registered"),
-                Some(_) => info!(name_server = self.name, %peer, "registered again"),
-                None => {}
+            let is_first = !std::mem::replace(&mut connected.is_registered, true);
+            if is_first {
+                self.in_use.send_modify(|in_use| in_use.set_registered(slot, true));
+                self.log_registration(shared, peer);
             }
             self.report(Event::Registered { master: master(broker, registered), generation }).await;
 
             tokio::select! {
-                Ok(()) = self.rounds.changed() => {}
+                Ok(()) = rounds.changed() => {}
                 () = connected.client.outdated() => {}
                 () = connected.client.lost() => return Err(format!("the connection to {peer} is lost")),
-                () = resolver.moved_from(peer) => return Err(moved()),
+                () = self.until_moved(&shared.endpoint, slot) => {
+                    info!(name_server = self.name, %peer, "leaving an address to which the name no longer resolves");
+                    self.unregister(connected).await;
+                    return Ok(());
+                }
             }
+        }
+    }
+
+    /// Completes when the broker should leave the slot's address. Cancel safe.
+    async fn until_moved(&self, endpoint: &Endpoint, slot: Slot) {
+        loop {
+            let now = Instant::now();
+            self.in_use.send_modify(|in_use| in_use.on_answer(slot, &endpoint.known(), now));
+            if self.in_use.borrow().should_leave(slot, self.linger, now) {
+                return;
+            }
+            endpoint.looked_up().await;
+        }
+    }
+
+    fn log_registration(&self, shared: &Shared, peer: SocketAddr) {
+        match shared.logger.lock().on_registered() {
+            Some(LogEvent::Registered) => info!(name_server = self.name, %peer, "registered"),
+            Some(_) => info!(name_server = self.name, %peer, "registered again"),
+            None => info!(name_server = self.name, %peer, "registered at a new address"),
+        }
+    }
+
+    fn log_failure(&self, shared: &Shared, error: &str) {
+        let name_server = &self.name;
+        match shared.logger.lock().on_failed(Instant::now()) {
+            Some(LogEvent::StillFailing) => warn!(name_server, "still not registered, retrying: {error}"),
+            Some(_) => info!(name_server, "not registered, retrying: {error}"),
+            None => {}
         }
     }
 
@@ -294,18 +401,6 @@ impl Connected {
 /// Returns the retry delay after this many consecutive connections on which no registration succeeded.
 fn retry_after(failures: u32) -> Duration {
     MAX_RETRY_DELAY.min(RETRY_DELAY.saturating_mul(1 << failures.saturating_sub(1).min(10)))
-}
-
-/// Connects to the first reachable address of the name server.
-async fn connect(options: &ClientOptions, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
-    let mut error = String::new();
-    for peer in resolver.resolve().await.map_err(|e| e.to_string())? {
-        match connect_to(options, peer).await {
-            Ok(client) => return Ok((client, peer)),
-            Err(e) => error = e,
-        }
-    }
-    Err(error)
 }
 
 async fn connect_to(options: &ClientOptions, peer: SocketAddr) -> Result<Client, String> {

@@ -1,6 +1,7 @@
 //! Tests a broker's registration with name servers: every change is registered immediately and without a restart.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -15,6 +16,7 @@ use protocol::frame::{self, CommandHead, Decoded};
 use protocol::json::JsonBody;
 use protocol::requests::{NoFields, RegisterBrokerReply};
 use remoting::handler::{Handler, HandlerService, Reply, Request};
+use remoting::resolver::{self, Resolver};
 use testkit::wait::asynchronous::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -41,7 +43,11 @@ struct NameServer {
 
 impl NameServer {
     async fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        Self::start_at("127.0.0.1:0").await
+    }
+
+    async fn start_at(addr: &str) -> Self {
+        let listener = TcpListener::bind(addr).await.unwrap();
         let addr = listener.local_addr().unwrap().to_string();
         let (received_tx, received) = mpsc::unbounded_channel();
         let (disconnect, disconnected) = watch::channel(());
@@ -275,6 +281,75 @@ async fn late_or_restarted_name_server_is_registered_soon_and_blocks_no_others()
         Some(Received::Registered { .. })
     ));
     until("the two that are there know it", || member.broker.registrations.name_servers().len() == 2).await;
+    member.stop().await;
+}
+
+/// Two name servers on one port, and a name that resolves to either.
+struct Moving {
+    name: String,
+    old: NameServer,
+    new: NameServer,
+}
+
+impl Moving {
+    const OLD: [u8; 4] = [127, 0, 0, 1];
+    const NEW: [u8; 4] = [127, 0, 0, 2];
+    const CLOSED: [u8; 4] = [127, 0, 0, 3];
+
+    async fn start() -> Moving {
+        let port = testkit::ports::reserve().port();
+        let old = NameServer::start_at(&format!("127.0.0.1:{port}")).await;
+        let new = NameServer::start_at(&format!("127.0.0.2:{port}")).await;
+        let moving = Moving { name: format!("names.test:{port}"), old, new };
+        moving.resolve_to(Some(Moving::OLD)).await;
+        moving
+    }
+
+    /// Returns after two lookups have had this result.
+    async fn resolve_to(&self, ip: Option<[u8; 4]>) {
+        Resolver::shared().set_lookup(move |_| Ok(Vec::from_iter(ip.map(IpAddr::from))));
+        let endpoint = resolver::watch(&self.name);
+        for _ in 0..3 {
+            tokio::join!(biased; endpoint.looked_up(), async { endpoint.refresh() });
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stale_or_missing_dns_answer_does_not_end_a_working_registration() {
+    let mut names = Moving::start().await;
+    let member = Member::start_lingering(&[("namesrvAddr", &names.name)], Duration::from_secs(3600)).await;
+    until("it counts as registered", || *member.registered.borrow()).await;
+
+    for (round, answer) in [Some(Moving::CLOSED), None, Some(Moving::NEW)].into_iter().enumerate() {
+        names.resolve_to(answer).await;
+        assert_eq!(member.broker.registrations.name_servers(), [names.name.clone()], "{answer:?}");
+
+        let name = format!("T{round}");
+        member.broker.put_topic(topic(&name)).unwrap();
+        while !names.old.registered().await.2.contains_key(&name) {}
+    }
+
+    names.new.registered().await;
+    member.stop().await;
+    assert_eq!(names.old.unregistered().await, names.new.unregistered().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn broker_reconnects_without_dns_and_follows_a_name_that_has_moved() {
+    let mut names = Moving::start().await;
+    let member = Member::start(&[("namesrvAddr", &names.name)]).await;
+    names.old.registered().await;
+
+    names.resolve_to(None).await;
+    while names.old.received.try_recv().is_ok() {}
+    names.old.disconnect.send_replace(());
+    names.old.registered().await;
+
+    names.resolve_to(Some(Moving::NEW)).await;
+    names.new.registered().await;
+    assert_eq!(names.old.unregistered().await, member.address);
+    assert_eq!(member.broker.registrations.name_servers(), [names.name.clone()]);
     member.stop().await;
 }
 

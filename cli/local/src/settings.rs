@@ -56,6 +56,7 @@ pub(crate) fn static_settings(text: &str, local: &LocalConfig) -> Settings {
             set("namesrvAddr", local.name_servers.to_owned());
             // Brokers start after the name servers are ready, so waiting for them to register would deadlock.
             settings.remove("warmUpMillis");
+            settings.remove("warmUpPeers");
             // No Service has to notice that a proxy or a gateway stops.
             settings.remove("shutdownDelayMillis");
             if let Some(path) = settings.get_mut("kvConfigPath") {
@@ -165,7 +166,7 @@ mod tests {
     #[test]
     fn name_server_listens_on_loopback_without_warm_up() {
         let text = "bindAddress=0.0.0.0\nhealthPort=5557\nkvConfigPath=/data/kvConfig.json\nlistenPort=9876\n\
-                    logLevel=info\nwarmUpMillis=10000\n";
+                    logLevel=info\nwarmUpMillis=10000\nwarmUpPeers=dev-namesrv:9876\n";
         let expected = [
             "bindAddress=127.0.0.1",
             "healthPort=9877",

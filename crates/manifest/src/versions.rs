@@ -68,6 +68,11 @@ pub fn has_mqtt_state(version: &str) -> bool {
     !is_later("0.2.0", version)
 }
 
+/// Returns whether the name servers of a version have the setting `warmUpPeers`.
+pub fn has_warm_up_peers(version: &str) -> bool {
+    !is_later("0.2.0", version)
+}
+
 fn numbers(version: &str) -> Option<[u64; 3]> {
     let core = version.split(['-', '+']).next().unwrap_or_default();
     let mut parts = core.split('.').map(|part| part.parse::<u64>().ok());

@@ -197,6 +197,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
             admin_status::Role::Slave => status.lag_bytes,
         },
         in_sync: status.in_sync,
+        registered_at: status.registered_at,
         config_revision: status.config_revision,
         config_hash: status.config_hash,
         permission: status.permission,

@@ -309,6 +309,8 @@ pub struct ObservedBroker {
     /// Bytes of the master's log that it does not have; 0 for a master.
     pub lag_bytes: Option<u64>,
     pub in_sync: bool,
+    /// The name servers that have its registration, as its settings name them.
+    pub registered_at: Vec<String>,
     /// The revision of the live settings it runs with.
     pub config_revision: u64,
     pub config_hash: String,

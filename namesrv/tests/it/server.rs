@@ -843,3 +843,47 @@ async fn starting_server_serves_requests_but_is_not_ready_until_warm_up_ends() {
     until(async || alone.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
     alone.stop().await;
 }
+
+/// Starts a name server that lacks the broker of a running one, and waits until it reports that.
+async fn lacking_a_known_broker() -> (Server, Client, Server, Client) {
+    let running = Server::start("").await;
+    let of_b = running.client().await;
+    register(&of_b, "b", 0, "b0:1").await;
+
+    let starting = Server::start(&format!(
+        "warmUpMillis=600000\nwarmUpKnownBrokersMillis=600000\nwarmUpPeers={}\n",
+        running.addr
+    ))
+    .await;
+    let of_a = starting.client().await;
+    register(&of_a, "a", 0, "a0:1").await;
+
+    let reason = "brokers that other name servers list have not registered: 1, such as b at b0:1;";
+    until(async || starting.get("/readyz").await.contains(reason)).await;
+    (running, of_b, starting, of_a)
+}
+
+#[tokio::test]
+async fn starting_server_is_ready_once_the_brokers_of_its_peers_have_registered() {
+    let (_running, _of_b, starting, client) = lacking_a_known_broker().await;
+    register(&client, "b", 0, "b0:1").await;
+    until(async || starting.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
+}
+
+#[tokio::test]
+async fn starting_server_does_not_wait_for_a_broker_that_is_gone() {
+    let (_running, of_b, starting, _of_a) = lacking_a_known_broker().await;
+    drop(of_b);
+    until(async || starting.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
+}
+
+#[tokio::test]
+async fn server_whose_peers_have_no_brokers_or_never_respond_becomes_ready() {
+    let empty = Server::start("warmUpMillis=600000\n").await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let peers = format!("{};{}", empty.addr, silent.local_addr().unwrap());
+    let starting =
+        Server::start(&format!("warmUpMillis=300\nwarmUpKnownBrokersMillis=600000\nwarmUpPeers={peers}\n"))
+            .await;
+    until(async || starting.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
+}

@@ -260,7 +260,11 @@ pub(super) fn restart_name_servers(
 
     // Restart an unready one first, because the restart may fix it.
     let down = outdated.iter().find(|(ordinal, _)| !workload.is_ready(**ordinal));
-    let Some((ordinal, (pod, reason))) = down.or(outdated.iter().next()) else { return PriorRestarts::Idle };
+    let awaited = |ordinal| awaited_registration(desired, observed, set.replicas, ordinal);
+    let dispensable = || outdated.iter().find(|(ordinal, _)| awaited(**ordinal).is_none());
+    let Some((ordinal, (pod, reason))) = down.or_else(dispensable).or(outdated.iter().next()) else {
+        return PriorRestarts::Idle;
+    };
     let begun = outdated.len() < replicas || down.is_some();
     if let Some(hold) = hold(desired).filter(|_| !begun) {
         outcome.waiting.push(hold);
@@ -285,6 +289,11 @@ pub(super) fn restart_name_servers(
         return PriorRestarts::InProgress(None);
     }
 
+    if let Some(message) = awaited(*ordinal).filter(|_| pod.ready) {
+        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        return PriorRestarts::InProgress(None);
+    }
+
     let is_last = !(0..set.replicas).any(|other| other != *ordinal && workload.is_ready(other));
     if is_last
         && pod.ready
@@ -299,6 +308,32 @@ pub(super) fn restart_name_servers(
 
     outcome.rollout.current = Some(pod.name.clone());
     PriorRestarts::InProgress(Some(restart_step(pod, broken, Disruption::MemberLoss, reason)))
+}
+
+/// Describes a registration that the name server `restarting` has and another one lacks. Clients of the restarting one
+/// would lose that broker's routes. A broker that is gone reports no registrations, so it delays nothing.
+fn awaited_registration(
+    desired: &Desired,
+    observed: &ObservedMembers,
+    replicas: u32,
+    restarting: u32,
+) -> Option<String> {
+    // Brokers are no longer configured with the name servers that a scale-in removes.
+    let staying = 0..replicas.min(desired.effective.name_servers.replicas);
+
+    observed.groups.iter().find_map(|(index, group)| {
+        group.responses.iter().find_map(|(ordinal, broker)| {
+            let is_at =
+                |server| broker.registered_at.contains(&resources::endpoints::for_broker(desired, server));
+            let lacking = staying.clone().find(|other| !is_at(*other)).filter(|_| is_at(restarting))?;
+            Some(format!(
+                "{} restarts when {} has registered at {}",
+                desired.names.name_server(restarting),
+                desired.names.broker(*index, *ordinal),
+                desired.names.name_server(lacking)
+            ))
+        })
+    })
 }
 
 /// Returns a group that producers are currently leaving or returning to.

@@ -40,13 +40,14 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
 
 /// Returns the name server list for brokers. It uses pod DNS names, which resolve even if the pods are not ready.
 pub(crate) fn for_brokers(desired: &Desired, listed: u32) -> String {
-    let port = desired.name_server_port();
-    let headless = desired.names.name_servers_headless();
-    let one = |ordinal| {
-        let host = desired.names.pod_host(&desired.names.name_server(ordinal), &headless);
-        format!("{host}:{port}")
-    };
-    (0..listed).map(one).collect::<Vec<_>>().join(";")
+    (0..listed).map(|ordinal| for_broker(desired, ordinal)).collect::<Vec<_>>().join(";")
+}
+
+/// Returns one entry of [`for_brokers`].
+pub(crate) fn for_broker(desired: &Desired, ordinal: u32) -> String {
+    let names = &desired.names;
+    let host = names.pod_host(&names.name_server(ordinal), &names.name_servers_headless());
+    format!("{host}:{}", desired.name_server_port())
 }
 
 fn by_listener(desired: &Desired, listed: u32) -> BTreeMap<String, Vec<String>> {

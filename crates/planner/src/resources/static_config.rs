@@ -35,6 +35,9 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         .map(|(listener, port)| format!("{}={port}", listener.name))
         .collect();
     let warm_up = desired.validated.times().warm_up;
+    // The common Service leads to ready name servers only, and does not change with their number.
+    let common_service = desired.names.service_host(&desired.names.name_servers());
+    let ready_peers = format!("{common_service}:{}", desired.name_server_port());
 
     let files = (0..MAX_NAME_SERVERS).map(|ordinal| {
         let mut settings = desired.effective.name_servers.config.clone();
@@ -46,6 +49,9 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         put(&mut settings, "listenPort", desired.name_server_port());
         put(&mut settings, "logLevel", desired.spec().logging.level.as_str());
         put(&mut settings, "warmUpMillis", warm_up.as_millis());
+        if manifest::versions::has_warm_up_peers(&desired.effective.version) {
+            put(&mut settings, "warmUpPeers", &ready_peers);
+        }
         // Clients may list the name servers of both sites, and must not stay with those of the standby.
         if desired.spec().archive.as_ref().is_some_and(|archive| archive.site.is_some()) {
             put(&mut settings, "requireBrokers", true);

@@ -21,9 +21,14 @@ table! {
     /// Up to 7 additional ports, as `name=port` separated by `,`. Each serves the addresses that brokers registered for
     /// the listener of that name, and omits brokers without one.
     listenerPorts: Text = "", Forbidden;
-    /// Longest wait for brokers before the server reports ready. The wait ends early once new brokers stop registering.
-    /// Requests are served meanwhile.
+    /// Longest wait for unknown brokers before the server reports ready. The wait ends early once new brokers stop
+    /// registering. Requests are served meanwhile. With 0, the server waits for no broker.
     warmUpMillis: Millis(0..=600_000) = 0, Field("spec.nameServers.warmUp");
+    /// The name servers that a starting server asks which brokers are running, as `host:port` separated by `;`.
+    /// Default: `namesrvAddr`.
+    warmUpPeers: Text = "", Forbidden;
+    /// Longest wait for the brokers that are registered at `warmUpPeers` before the server reports ready.
+    warmUpKnownBrokersMillis: Millis(0..=600_000) = 60_000, Restart;
     /// Whether the server rejects route queries and closes their connections while no broker is registered, as on a
     /// standby site. Clients then move to the next address in their `namesrvAddr`.
     requireBrokers: Flag = false, Field("spec.archive.site");

@@ -74,6 +74,8 @@ pub struct World {
     pub stale_revisions: BTreeMap<String, i64>,
     pub secrets: BTreeMap<String, Option<ObservedSecret>>,
     pub bucket: Bucket,
+    /// Brokers, each with a name server that it does not reach.
+    pub unregistered: BTreeSet<(String, String)>,
     views: Vec<(Validated, Observed)>,
 }
 
@@ -111,6 +113,7 @@ impl World {
             stores: BTreeMap::new(),
             unread: BTreeMap::new(),
             topics: BTreeMap::new(),
+            unregistered: BTreeSet::new(),
             handed_over: BTreeSet::new(),
             removed: BTreeSet::new(),
             external_edits: Vec::new(),
@@ -377,10 +380,21 @@ impl World {
             ready,
             lag_bytes: Some(if master { 0 } else { member.lag }),
             in_sync: ready,
+            registered_at: self.registrations(name, member),
             config_revision: setting("configRevision"),
             permission: u8::try_from(setting("brokerPermission")).unwrap(),
             ..ObservedBroker::default()
         }
+    }
+
+    fn registrations(&self, name: &str, member: &Member) -> Vec<String> {
+        let listed = member.settings.get("namesrvAddr").into_iter().flat_map(|list| list.split(';'));
+        let is_reached = |address: &&str| {
+            let server = address.split('.').next().unwrap_or_default();
+            self.pods.contains_key(server)
+                && !self.unregistered.contains(&(name.to_owned(), server.to_owned()))
+        };
+        listed.filter(is_reached).map(str::to_owned).collect()
     }
 
     /// Returns the state that the API server holds.

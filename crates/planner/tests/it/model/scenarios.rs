@@ -231,6 +231,23 @@ fn a_name_server_restarts_only_while_clients_reach_another_one() {
     }
 }
 
+#[test]
+fn name_servers_restart_only_while_running_brokers_are_registered_at_the_others() {
+    let mut world = settled(TWO_BY_TWO);
+    world.unregistered.insert(("mq-broker-1-0".to_owned(), "mq-namesrv-1".to_owned()));
+    world.manifest = manifest::load(&TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s")).unwrap();
+    world.history.clear();
+
+    run(&mut world, 80);
+    assert_eq!(restarts(&world), ["mq-namesrv-1"], "no client loses a route by this restart");
+    let awaited = "mq-namesrv-0 restarts when mq-broker-1-0 has registered at mq-namesrv-1";
+    assert!(world.waiting.iter().any(|waiting| waiting.message == awaited), "{:?}", world.waiting);
+
+    world.unregistered.clear();
+    settle(&mut world);
+    assert_eq!(restarts(&world), ["mq-namesrv-1", "mq-namesrv-0", "mq-namesrv-2"]);
+}
+
 /// Producers learn from the name server that a group is read-only. Without it, they would find out only through failed
 /// sends.
 #[test]
