@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 use crate::error::ResponseError;
 use crate::liveness::{Liveness, Now, View};
-use crate::raft::{Node, PEER_TIMEOUT};
+use crate::raft::Node;
 use crate::settings::Settings;
 use crate::state::{Command, Elect, Group};
 
@@ -91,6 +91,7 @@ impl Controller {
 
             let group = state.groups.get(name).ok_or_else(|| ResponseError::NoGroup(name.to_owned()))?;
             let liveness = groups.entry(name.to_owned()).or_insert_with(|| Liveness::new(ready_since_ms));
+            liveness.set_delay(self.node.delay().as_millis() as u64);
             Ok(decide(liveness, View { group, policy: self.settings.live().policy, now: self.now() }))
         })?
     }
@@ -113,7 +114,7 @@ impl Controller {
             ready_since_ms: None,
             groups: BTreeMap::new(),
         });
-        if raft.applied_index < leader_state.term_start_index || raft.quorum_age >= PEER_TIMEOUT {
+        if raft.applied_index < leader_state.term_start_index || raft.quorum_age >= self.node.peer_timeout() {
             return Err(self.node.not_leader());
         }
 

@@ -19,6 +19,8 @@ const LOG_ENDS_WAIT_MS: u64 = 50;
 const HAND_OVER_MS: u64 = 1_000;
 /// Number of election timeouts that a restarted member waits for a second member to compare logs with.
 const COMPARISON_TIMEOUTS: u64 = 10;
+/// Number of election timeouts after which slow controllers replace a silent master that no slave has lost.
+const UNCONFIRMED_SILENCE_TIMEOUTS: u64 = 10;
 
 /// The action to take for a broker group.
 #[derive(Debug, Clone, PartialEq)]
@@ -54,8 +56,11 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     if epoch == 0 {
         return first_election(liveness, view).map_or_else(Decision::Blocked, Decision::Elect);
     }
-    // Give brokers time to find a new leader before treating their absence as a failure.
-    if now_ms < liveness.listening_since_ms + view.policy.heartbeat_interval_ms {
+    // Give brokers time to find a new leader before treating their absence as a failure. A slow leader stalls again
+    // and again, and would never decide if it waited after each stall.
+    let found_since_ms =
+        if liveness.delay_ms > 0 { liveness.leading_since_ms } else { liveness.listening_since_ms };
+    if now_ms < found_since_ms + view.policy.heartbeat_interval_ms {
         return Decision::Keep;
     }
     let Some(cause) = master_fault(liveness, view) else {
@@ -318,11 +323,15 @@ fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     let heartbeats = others.filter_map(|member| liveness.alive(view, *member));
     let reporters = heartbeats.filter(|heartbeat| heartbeat.master_lost == Some(epoch)).count();
 
-    if liveness.silence_ms(view, master) >= view.policy.election_timeout_ms {
+    let silence_ms = liveness.silence_ms(view, master);
+    if silence_ms >= liveness.max_silence_ms(view)
+        && (reporters > 0 || is_conclusive(liveness, view, silence_ms))
+    {
         return Some(Cause::MasterSilent);
     }
     let Some(heartbeat) = liveness.alive(view, master) else {
-        return (reporters > 0).then_some(Cause::MasterEnded);
+        // A master also closes its connection when a slow controller does not respond in time.
+        return (reporters > 0 && liveness.delay_ms == 0).then_some(Cause::MasterEnded);
     };
     // Slaves that need a damaged range can never catch up.
     if heartbeat.unfit || (heartbeat.damaged && heartbeat.writable != Some(epoch)) {
@@ -333,6 +342,14 @@ fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     let has_served = liveness.confirmed.is_some_and(|(served, _)| served == epoch);
     (has_served && heartbeat.writable != Some(epoch) && reporters >= view.policy.min_in_sync)
         .then_some(Cause::MasterIsolated)
+}
+
+/// Returns whether a master's silence is enough to replace it. The cause may be this controller, if it has stalled or is
+/// slow.
+fn is_conclusive(liveness: &Liveness, view: View<'_>, silence_ms: u64) -> bool {
+    let timeout_ms = view.policy.election_timeout_ms;
+    let has_listened = view.now.ms >= liveness.listening_since_ms + timeout_ms;
+    has_listened && (liveness.delay_ms == 0 || silence_ms >= UNCONFIRMED_SILENCE_TIMEOUTS * timeout_ms)
 }
 
 fn fault_detected_at(liveness: &Liveness, view: View<'_>) -> Option<u64> {

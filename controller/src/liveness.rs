@@ -39,9 +39,11 @@ pub struct View<'a> {
 #[derive(Debug, Clone, Default)]
 pub struct Liveness {
     /// When this controller became the leader. A member without a heartbeat counts as silent since then.
-    leading_since_ms: u64,
+    pub(crate) leading_since_ms: u64,
     /// Since when this controller has been receiving heartbeats without a stall or partition.
     pub(crate) listening_since_ms: u64,
+    /// How long the controllers may currently take to handle a heartbeat; 0 at normal speed.
+    pub(crate) delay_ms: u64,
     heartbeats: BTreeMap<MemberId, LastHeartbeat>,
     /// The last epoch whose master could acknowledge writes, and its confirm offset.
     pub(crate) confirmed: Option<(u64, u64)>,
@@ -103,6 +105,11 @@ impl Liveness {
         self.listening_since_ms = now.ms;
     }
 
+    /// Records how slow the controllers are, for example because they are short of CPU time.
+    pub fn set_delay(&mut self, delay_ms: u64) {
+        self.delay_ms = delay_ms;
+    }
+
     /// Returns the last heartbeat of a member's latest incarnation.
     pub fn last_heartbeat(&self, group: &Group, member: MemberId) -> Option<&LastHeartbeat> {
         self.heartbeats
@@ -117,17 +124,22 @@ impl Liveness {
         view.now.ms.saturating_sub(last_ms)
     }
 
+    /// Returns the time without a heartbeat after which a member counts as silent.
+    pub fn max_silence_ms(&self, view: View<'_>) -> u64 {
+        view.policy.election_timeout_ms + self.delay_ms
+    }
+
     /// Returns the last heartbeat of a member that is connected and not silent.
     pub fn alive(&self, view: View<'_>, member: MemberId) -> Option<&Heartbeat> {
         let last = self.last_heartbeat(view.group, member).filter(|last| last.connection.is_some())?;
-        (self.silence_ms(view, member) < view.policy.election_timeout_ms).then_some(&last.heartbeat)
+        (self.silence_ms(view, member) < self.max_silence_ms(view)).then_some(&last.heartbeat)
     }
 
     /// Returns whether a member is known to be down. A member that a new leader has not heard from yet does not count
     /// as down.
     pub fn is_down(&self, view: View<'_>, member: MemberId) -> bool {
         self.last_heartbeat(view.group, member).is_some_and(|last| last.connection.is_none())
-            || self.silence_ms(view, member) >= view.policy.election_timeout_ms
+            || self.silence_ms(view, member) >= self.max_silence_ms(view)
     }
 
     /// Returns whether the elected master is alive and can acknowledge writes.
@@ -193,6 +205,7 @@ impl Liveness {
                 .collect(),
             peers: others.map(|(id, member)| (*id, member.address.clone())).collect(),
             group_time_ms: self.group_time_ms(view),
+            delay_ms: self.delay_ms,
         }
     }
 

@@ -3,25 +3,30 @@
 //!
 //! - `disk`: the database file; `damage`: recovery from its corruption; `log`, `machine`: openraft's two stores
 //! - `network`: requests between controllers; `peers`: reconciles the Raft membership with `controllerPeers`
+//! - `candidacy`: when this node may start an election; `timing`: timeouts that adapt; `runtime`: the wait for votes
 
 // openraft's error types are large, and we cannot change them.
 #![allow(clippy::result_large_err)]
 
+pub mod candidacy;
 mod damage;
 mod disk;
 mod log;
 mod machine;
 mod network;
 pub mod peers;
+mod runtime;
+mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Cursor};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 pub use disk::Disk;
 use disk::RaftGroupId;
 use network::{Call, Envelope, Introduction, Network};
+use openraft::raft::AppendEntriesResponse;
 use openraft::{BasicNode, RaftMetrics, ServerState, SnapshotPolicy};
 use protocol::bodies::controller_status::Peer;
 use serde::Serialize;
@@ -32,7 +37,7 @@ use crate::error::ResponseError;
 use crate::settings::Settings;
 use crate::state::{Applied, Command, Rejected, State};
 
-openraft::declare_raft_types!(pub Types: D = Command, R = Result<Applied, Rejected>);
+openraft::declare_raft_types!(pub Types: D = Command, R = Result<Applied, Rejected>, AsyncRuntime = runtime::Runtime);
 
 /// Generated randomly when a database is created, so a controller that lost its disk is a new node and cannot vote
 /// twice.
@@ -42,8 +47,10 @@ type Metrics = RaftMetrics<NodeId, BasicNode>;
 /// How long to wait for a proposal to commit.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A peer that has not responded for this long is unavailable. A leader without an available majority rejects broker
-/// requests.
-pub const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// requests. See [`Node::peer_timeout`].
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// From this adapted timeout on, the controllers are too slow for the normal timeouts of brokers.
+const SLOW: Duration = Duration::from_millis(1_500);
 /// Number of log entries between snapshots.
 const SNAPSHOT_INTERVAL: u64 = 64;
 
@@ -76,12 +83,13 @@ impl Node {
     /// Starts the node from the state on disk.
     pub async fn start(disk: Arc<Disk>, settings: Arc<Settings>) -> io::Result<Node> {
         // A follower starts an election after the maximum plus a random time in this range: 1.3 to 1.6 s, less than a
-        // lease.
+        // lease. `candidacy` must allow it too.
         let config = openraft::Config {
             cluster_name: settings.config.cluster.clone(),
             heartbeat_interval: 150,
-            election_timeout_min: 500,
-            election_timeout_max: 800,
+            election_timeout_min: runtime::MIN_ELECTION_TIMEOUT.as_millis() as u64,
+            election_timeout_max: timing::LEADER_TIMEOUT.as_millis() as u64,
+            enable_elect: false,
             install_snapshot_timeout: 10_000,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_INTERVAL),
             snapshot_max_chunk_size: 256 << 10,
@@ -123,13 +131,7 @@ impl Node {
     pub fn raft_status(&self) -> RaftStatus {
         let metrics = self.metrics.borrow();
         let membership = metrics.membership_config.membership();
-        // openraft's own metric does not advance while this process or its Raft task is stalled.
-        let majority_age = |voters: &BTreeSet<NodeId>| {
-            let mut ages: Vec<_> =
-                voters.iter().map(|id| self.network.contact_age(*id, metrics.current_term)).collect();
-            ages.sort();
-            ages.get(voters.len() / 2).copied().unwrap_or(Duration::MAX)
-        };
+        let now = Instant::now();
 
         RaftStatus {
             term: metrics.current_term,
@@ -138,8 +140,36 @@ impl Node {
             last_index: metrics.last_log_index.unwrap_or(0),
             applied_index: metrics.last_applied.map_or(0, |id| id.index),
             snapshot_index: metrics.snapshot.map_or(0, |id| id.index),
-            quorum_age: membership.get_joint_config().iter().map(majority_age).max().unwrap_or(Duration::MAX),
+            quorum_age: self
+                .majority_contact(&metrics, now)
+                .map_or(Duration::MAX, |at| now.saturating_duration_since(at)),
         }
+    }
+
+    /// On a leader: returns when it sent the last request that a majority has acknowledged. openraft's own metric does
+    /// not advance while this process or its Raft task is stalled.
+    fn majority_contact(&self, metrics: &Metrics, now: Instant) -> Option<Instant> {
+        let of_majority = |voters: &BTreeSet<NodeId>| {
+            let mut times: Vec<_> =
+                voters.iter().map(|id| self.network.accepted_at(*id, metrics.current_term, now)).collect();
+            times.sort();
+            times.into_iter().nth_back(voters.len() / 2).flatten()
+        };
+        metrics.membership_config.membership().get_joint_config().iter().map(of_majority).min().flatten()
+    }
+
+    /// Returns how long a peer may be silent before it counts as unavailable.
+    pub fn peer_timeout(&self) -> Duration {
+        self.network.adapted(PEER_TIMEOUT)
+    }
+
+    /// Returns how long the controllers may currently take to respond, or zero if they run at normal speed.
+    pub fn delay(&self) -> Duration {
+        Some(self.peer_timeout()).filter(|timeout| *timeout >= SLOW).unwrap_or_default()
+    }
+
+    fn commit_timeout(&self) -> Duration {
+        COMMIT_TIMEOUT + self.delay()
     }
 
     /// Returns the members of the Raft group, sorted by address.
@@ -158,11 +188,16 @@ impl Node {
     fn members(&self) -> BTreeMap<NodeId, Peer> {
         let metrics = self.metrics.borrow();
         let membership = metrics.membership_config.membership();
+        let now = Instant::now();
+        let peer_timeout = self.peer_timeout();
         let peer = |(id, node): (&NodeId, &BasicNode)| {
             let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
             let caught_up = matched.is_some()
                 && matched >= metrics.last_applied
-                && self.network.contact_age(*id, metrics.current_term) < PEER_TIMEOUT;
+                && self
+                    .network
+                    .accepted_at(*id, metrics.current_term, now)
+                    .is_some_and(|at| now < at + peer_timeout);
             let voter = membership.voter_ids().any(|voter| voter == *id);
             (*id, Peer { node_id: hex(*id), address: node.addr.clone(), voter, caught_up })
         };
@@ -173,7 +208,7 @@ impl Node {
     pub async fn propose(&self, command: Command) -> Result<Applied, ResponseError> {
         // Validate locally first, so that a client that repeats a rejected request does not fill the log.
         self.state().validate(&command)?;
-        match tokio::time::timeout(COMMIT_TIMEOUT, self.raft.client_write(command)).await {
+        match tokio::time::timeout(self.commit_timeout(), self.raft.client_write(command)).await {
             Ok(Ok(written)) => Ok(written.data?),
             _ => Err(self.not_leader()),
         }
@@ -249,11 +284,23 @@ impl Node {
         match call {
             Call::Introduce => {
                 let RaftStatus { is_leader, quorum_age, .. } = self.raft_status();
-                let id = self.disk.node_id;
-                let raft_group = self.disk.group_id().cloned();
-                encode(&Introduction { id, raft_group, is_leader: is_leader && quorum_age < PEER_TIMEOUT })
+                let expects_leader = self.network.timing.lock().expects_leader(Instant::now());
+                encode(&Introduction {
+                    id: self.disk.node_id,
+                    raft_group: self.disk.group_id().cloned(),
+                    is_leader: is_leader && quorum_age < self.peer_timeout(),
+                    expects_leader,
+                })
             }
-            Call::Append(request) => encode(&self.raft.append_entries(request).await),
+            Call::Append(request) => {
+                let term = request.vote.leader_id.term;
+                let response = self.raft.append_entries(request).await;
+                if !matches!(response, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
+                    let now = Instant::now();
+                    self.network.timing.lock().on_contact(term, now, now);
+                }
+                encode(&response)
+            }
             Call::Vote(request) => encode(&self.raft.vote(request).await),
             Call::Snapshot(request) => encode(&self.raft.install_snapshot(request).await),
             Call::Reverted => {

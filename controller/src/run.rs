@@ -18,7 +18,7 @@ use tracing::info;
 
 use crate::config::Config;
 use crate::controller::Controller;
-use crate::raft::{Disk, Node, peers};
+use crate::raft::{Disk, Node, candidacy, peers};
 use crate::router::Router;
 use crate::settings::Settings;
 use crate::{leader, metrics};
@@ -165,6 +165,7 @@ async fn run_background(
         () = safe_to_stop => health.set_not_ready("stopping"),
         why = node.failed() => return why,
         () = tasks::endless("leader", leader::run(controller.clone(), health.clone())) => {}
+        () = tasks::endless("raft-candidacy", candidacy::run(node)) => {}
         () = tasks::endless("raft-membership", peers::reconcile_membership(node)) => {}
         () = tasks::endless("settings-files", controller.settings.clone().watch()) => {}
     }

@@ -69,6 +69,7 @@ const FINITE_WORK: &[&str] = &[
     "cli/local/src/kept_ports.rs",
     "controller/src/admin_commands.rs",
     "controller/src/leader.rs",
+    "controller/src/raft/candidacy.rs",
     "controller/src/raft/network.rs",
     "controller/src/router.rs",
     "crates/console/src/changes.rs",

@@ -11,7 +11,7 @@ use remoting::resolver;
 use tracing::{debug, info, warn};
 
 use super::network::Introduction;
-use super::{COMMIT_TIMEOUT, Node, NodeId, PEER_TIMEOUT};
+use super::{Node, NodeId};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -25,8 +25,11 @@ pub async fn reconcile_membership(node: &Node) {
         keep_resolved(node);
         discover_addresses(node).await;
         while let Some(change) = next_change(node, &mut warnings).await {
-            match tokio::time::timeout(COMMIT_TIMEOUT, node.raft.change_membership(change.clone(), false))
-                .await
+            match tokio::time::timeout(
+                node.commit_timeout(),
+                node.raft.change_membership(change.clone(), false),
+            )
+            .await
             {
                 Ok(Ok(_)) => info!("Raft group changed: {change:016x?}"),
                 failed => {
@@ -57,7 +60,7 @@ async fn discover_addresses(node: &Node) {
 
 async fn next_change(node: &Node, warnings: &mut BTreeSet<String>) -> Option<Change> {
     let raft = node.raft_status();
-    if !raft.is_leader || !raft.is_voter || raft.quorum_age >= PEER_TIMEOUT {
+    if !raft.is_leader || !raft.is_voter || raft.quorum_age >= node.peer_timeout() {
         return None;
     }
 

@@ -1,11 +1,14 @@
 //! Tests controller failures: one controller, a majority, and all of them including their disks.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
 use testkit::campaign::size;
 use testkit::wait::until;
-use tests::group::Setup;
+use tests::group::{NAME, Setup, master_of};
 use tests::relay::Relay;
+use tests::server::Server;
 
 use crate::failover::fault::Fault::*;
 use crate::failover::run::{Run, survives};
@@ -40,6 +43,85 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
     run.verify();
 }
 
+#[test]
+fn master_is_replaced_when_its_node_is_lost_with_the_leader_of_the_controllers() {
+    survives(&Setup { controllers: 3, ..Setup::default() }, &[LeaderAndMasterSuspended]);
+}
+
+/// The controllers run in turn, so every request between them takes longer than Raft's normal timeouts.
+#[test]
+fn starved_controllers_elect_a_leader_and_replace_only_a_master_that_has_failed() {
+    let run = Run::start(&Setup { controllers: 3, ..Setup::default() });
+    let group = &run.group;
+    let master = run.settle();
+    let epoch = group.status().state.epoch;
+
+    let old_leader = &group.quorum.servers[group.quorum.wait_healthy()];
+    let others: Vec<_> =
+        group.quorum.servers.iter().filter(|server| server.name != old_leader.name).collect();
+    let terms = || {
+        others
+            .iter()
+            .map(|server| server.log().matches("this controller is the leader").count())
+            .sum::<usize>()
+    };
+    let before = terms();
+
+    let is_over = AtomicBool::new(false);
+    scope(|scope| {
+        let _stop = SetOnDrop(&is_over);
+        others.iter().for_each(|server| server.suspend());
+        old_leader.kill();
+        scope.spawn(|| starve(&others, &is_over));
+
+        until("a new leader", || (terms() > before).then_some(()));
+        let mut heard = 0;
+        until("the master to be heard for some time", || {
+            let status = group.quorum.leader()?.1.groups.remove(NAME).ok_or("no group")?;
+            assert_eq!(
+                (status.state.epoch, master_of(&status)),
+                (epoch, master),
+                "{:?}",
+                status.last_failover
+            );
+            heard += usize::from(status.writable);
+            if heard >= size(3, 60) { Ok(()) } else { Err(format!("{status:?}")) }
+        });
+
+        group.broker(master).kill();
+        group.wait_for_successor(master);
+        assert_eq!(group.status().state.epoch, epoch + 1);
+    });
+
+    old_leader.start();
+    group.broker(master).start();
+    run.verify();
+}
+
+/// Gives each of the suspended servers a twentieth of the time, until `is_over`.
+fn starve(servers: &[&Server], is_over: &AtomicBool) {
+    const SLICE: Duration = Duration::from_millis(60);
+
+    while !is_over.load(Ordering::Relaxed) {
+        for server in servers {
+            server.resume();
+            sleep(SLICE);
+            server.suspend();
+            sleep(SLICE * 20 / servers.len() as u32 - SLICE);
+        }
+    }
+    servers.iter().for_each(|server| server.resume());
+}
+
+/// Ends the starvation also when an assertion fails.
+struct SetOnDrop<'a>(&'a AtomicBool);
+
+impl Drop for SetOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 /// Simulates a node drain: the controller leader stops together with the master, or just before it.
 #[test]
 fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
@@ -56,7 +138,7 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
         let broker = group.broker(master);
         let aborted = || broker.log().matches("switchover aborted").count();
         let before = aborted();
-        std::thread::scope(|scope| {
+        scope(|scope| {
             let stop = scope.spawn(|| assert!(broker.stop(), "an unclean exit"));
             if round % 2 == 0 {
                 until("a rejected switchover", || {

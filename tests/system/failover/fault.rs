@@ -43,6 +43,8 @@ pub enum Fault {
     SlaveDiskReplaced,
     /// The controller leader and the master are killed together.
     LeaderAndMasterKilled,
+    /// The same two stop without closing their connections, as when their node is lost.
+    LeaderAndMasterSuspended,
     /// All controllers but one are killed, and a slave restarts during the outage.
     QuorumLost,
     /// All controllers are lost with their disks, and the master is killed.
@@ -55,11 +57,11 @@ use Fault::*;
 
 impl Fault {
     #[rustfmt::skip]
-    pub const ALL: [Fault; 23] = [
+    pub const ALL: [Fault; 24] = [
         MasterKilled, MasterRestarted, MasterTerminated, MasterSuspended, MasterIsolated, MasterMute, MasterDeaf,
         MasterCutFromControllers, MasterCutFromSlaves, MasterConnectionsReset, MasterPowerCut, MasterLogTruncated,
         MasterLogCorrupted, Switchover, SlaveKilled, SlaveSuspended, SlavePowerCut, SlaveLogTruncated, SlaveDiskReplaced,
-        LeaderAndMasterKilled, QuorumLost, ControllersRebuilt, AllKilled,
+        LeaderAndMasterKilled, LeaderAndMasterSuspended, QuorumLost, ControllersRebuilt, AllKilled,
     ];
 
     /// Returns the p99 target for the write pause that this fault causes, if there is one.
@@ -67,9 +69,11 @@ impl Fault {
         match self {
             Switchover | MasterTerminated => Some(Duration::from_millis(500)),
             MasterKilled | MasterRestarted => Some(Duration::from_secs(1)),
-            MasterSuspended | MasterIsolated | MasterMute | MasterCutFromSlaves => {
-                Some(Duration::from_secs(4))
-            }
+            MasterSuspended
+            | LeaderAndMasterSuspended
+            | MasterIsolated
+            | MasterMute
+            | MasterCutFromSlaves => Some(Duration::from_secs(4)),
             _ => None,
         }
     }
@@ -114,6 +118,15 @@ impl Fault {
                 leader.kill();
                 injector.take_down(master, Server::kill);
                 leader.start();
+            }
+            LeaderAndMasterSuspended => {
+                let leader = &group.quorum.servers[group.quorum.wait_healthy()];
+                leader.suspend();
+                group.broker(master).suspend();
+                // The suspended controller would not respond to a query for the status.
+                traffic.wait_served_by([slave]);
+                leader.resume();
+                group.broker(master).resume();
             }
             QuorumLost => injector.lose_quorum(),
             ControllersRebuilt => injector.rebuild_controllers(master),

@@ -7,6 +7,7 @@ use std::time::Instant;
 use protocol::bodies::controller_status::ControllerCommand;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use remoting::resolver::Resolver;
 use testkit::wait::asynchronous::until;
 
 use crate::controllers::harness::{Broker, TOKEN, TestController, leader};
@@ -31,13 +32,35 @@ async fn until_voters_are(servers: &[TestController], listed: &[usize]) {
 }
 
 async fn start_three() -> [TestController; 3] {
-    let mut servers = [(); 3].map(|()| TestController::new());
+    start([(); 3].map(|()| TestController::new())).await
+}
+
+async fn start(mut servers: [TestController; 3]) -> [TestController; 3] {
     set_peers(&servers, &[0, 1, 2]);
     servers.iter_mut().for_each(TestController::start);
     assert_eq!(servers[0].http("GET /readyz", "").await.0, 503);
     servers[0].initialize("first").await;
     until_voters_are(&servers, &[0, 1, 2]).await;
     servers
+}
+
+#[tokio::test]
+async fn controllers_with_host_names_elect_a_leader_while_lookups_hang() {
+    Resolver::shared().set_lookup(|_| Ok(vec![[127, 0, 0, 1].into()]));
+    let mut servers = [(); 3].map(|()| TestController::new());
+    for (at, server) in servers.iter_mut().enumerate() {
+        server.host = format!("controller-{at}.test");
+    }
+    let mut servers = start(servers).await;
+
+    Resolver::shared().set_lookup(|_| {
+        loop {
+            std::thread::park();
+        }
+    });
+    let first = leader(&servers).await.0;
+    servers[first].kill();
+    Broker::pair(&servers).await;
 }
 
 #[tokio::test]

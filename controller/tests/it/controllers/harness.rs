@@ -24,6 +24,8 @@ pub const TOKEN: &str = "sesame";
 /// A controller that can be started and killed. Its ports stay bound while it is down, so peers see it as unresponsive.
 pub struct TestController {
     pub dir: TempDir,
+    /// The host in its address.
+    pub host: String,
     /// Remoting, health, admin.
     ports: [TcpListener; 3],
     running: Option<(Shutdown, JoinHandle<()>)>,
@@ -34,11 +36,11 @@ impl TestController {
         let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("token"), format!("{TOKEN}\n")).unwrap();
-        TestController { dir, ports, running: None }
+        TestController { dir, host: "127.0.0.1".to_owned(), ports, running: None }
     }
 
     pub fn address(&self) -> String {
-        self.ports[0].local_addr().unwrap().to_string()
+        format!("{}:{}", self.host, self.ports[0].local_addr().unwrap().port())
     }
 
     /// Starts the controller, with a live file if one exists. The election timeout is so long that no broker ever times

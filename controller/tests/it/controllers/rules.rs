@@ -411,3 +411,42 @@ fn group_time_follows_the_majority_of_clocks() {
     (1..3).for_each(|member| scenario.beat(member, 100, |beat| beat.wall_ms = now + year));
     assert_eq!(scenario.assignment(0, 0).group_time_ms, Some(now + year));
 }
+
+#[test]
+fn leader_that_has_stalled_listens_for_a_whole_timeout_before_it_replaces_a_master_that_slaves_still_reach() {
+    let mut scenario = Scenario::with_master(2);
+    scenario.ms += 5_000;
+    scenario.with(|liveness, view| liveness.on_resume(view.now));
+
+    for (wait_ms, outcome) in [(600, "Keep"), (2_399, "Keep"), (1, "Soon"), (50, "1 of {1, 2} MasterSilent")]
+    {
+        scenario.ms += wait_ms;
+        (1..3).for_each(|slave| scenario.beat(slave, 100, |_| {}));
+        assert_eq!(scenario.outcome(), outcome);
+    }
+}
+
+#[test]
+fn slow_leader_replaces_a_silent_master_late_unless_a_slave_has_lost_it() {
+    for (is_lost, elected_after_ms) in [(true, 5_000), (false, 30_000)] {
+        let mut scenario = Scenario::with_master(2);
+        scenario.liveness.set_delay(2_000);
+        scenario.liveness.on_close(0);
+        assert_eq!(scenario.assignment(1, 0).delay_ms, 2_000);
+
+        let mut outcome_after = |wait_ms| {
+            scenario.ms += wait_ms;
+            if is_lost {
+                scenario.with(|liveness, view| liveness.on_resume(view.now));
+            }
+            (1..3)
+                .for_each(|slave| scenario.beat(slave, 100, |beat| beat.master_lost = is_lost.then_some(1)));
+            scenario.outcome()
+        };
+        assert_eq!(outcome_after(elected_after_ms - 1), "Keep");
+        if !is_lost {
+            assert_eq!(outcome_after(1), "Soon");
+        }
+        assert_eq!(outcome_after(1), "1 of {1, 2} MasterSilent");
+    }
+}

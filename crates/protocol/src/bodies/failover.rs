@@ -150,6 +150,8 @@ pub struct Assignment {
     pub peer_ha_addresses: Vec<String>,
     /// The time on which most clocks of the group and its controller agree, ms since 1970.
     pub group_time_ms: Option<u64>,
+    /// How much longer than usual a broker should wait for responses, because the controllers are slow.
+    pub delay_ms: u64,
 }
 
 /// The state of a broker group that the controllers replicate through Raft.
