@@ -4,13 +4,14 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
+use broker::role::controller_mode::exchange::Request;
 use controller::election::{self, Decision};
 use controller::liveness::{Liveness, Now, View};
 use controller::state::{Applied, Command, Elect, Group, State};
 use protocol::bodies::failover::{HandOver, MemberId, Policy, Sender};
 
 use crate::mutants::Mutant;
-use crate::network::{CONTROLLERS, Call, Message, Request};
+use crate::network::{CONTROLLERS, Call, Message};
 use crate::world::Env;
 
 pub const GROUP: &str = "a";

@@ -105,7 +105,7 @@ pub fn inject(world: &mut World) -> Checked {
             }
         }
         Fault::Freeze => {
-            member.process.iter_mut().for_each(|process| process.report(env));
+            member.process.iter_mut().for_each(|process| process.report_now(env));
             member.idle_until = member.idle_until.max(until);
         }
         Fault::FullDisk => member.process.iter_mut().for_each(|process| process.unfit_until = until),

@@ -1,9 +1,9 @@
 //! Deterministic simulation of failover in one broker group.
 //!
-//! - **Production code:** the controllers' state, liveness and elections; a member's target role; the master's sync
-//!   state set; rejoining by epochs; the store with scrub and repair, on an in-memory disk that can lose power and be
+//! - **Production code:** the controllers' state, liveness and elections; a member's exchange with them, its
+//!   standing and its target role; the master's sync state set; rejoining by epochs; the store with scrub and repair, on an in-memory disk that can lose power and be
 //!   damaged (`storage`).
-//! - **Modelled:** the broker code that connects them (`member`, `master`, `slave`), its topic table (`log`), and Raft,
+//! - **Modelled:** the broker's I/O, role changes and replication streams (`member`, `master`, `slave`), its topic table (`log`), and Raft,
 //!   as one register with slow commits and stale reads (`controllers`).
 //! - **Generated from the seed:** group size and settings, clock drift, message delay and loss, and the `faults`.
 //!

@@ -1,9 +1,11 @@
 //! Simulated master: connects the production `SyncSet` to replication streams, controller responses and pending sends.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Instant;
+use std::sync::Arc;
 
+use broker::role::controller_mode::exchange::Accepted;
 use broker::role::controller_mode::history;
+use broker::role::controller_mode::standing::{advance_set, inform_set};
 use protocol::bodies::failover::{Assignment, MemberId};
 use replication::sync_set::{LocalOffsets, SetChange, SyncSet};
 use replication::wire::Hello;
@@ -23,7 +25,8 @@ const HEARTBEAT_MS: u64 = 500;
 pub struct Master {
     id: MemberId,
     pub set: SyncSet,
-    assignment: Assignment,
+    /// The latest assignment of its epoch, as a mutant may have falsified it.
+    latest: Accepted,
     streams: BTreeMap<u64, Stream>,
     /// Records awaiting acknowledgement: end offset, and the topic created, if any.
     pending_acks: VecDeque<(u64, Option<u64>)>,
@@ -57,23 +60,24 @@ impl Master {
         Ok(Master {
             id,
             set,
-            assignment: Assignment::default(),
+            latest: Accepted { assignment: Arc::new(Assignment::default()), sent: env.clock(id) },
             streams: BTreeMap::new(),
             pending_acks: VecDeque::new(),
             forged: 0,
         })
     }
 
-    pub fn on_assignment(&mut self, mut assignment: Assignment, mut sent: Instant, env: &Env) {
+    pub fn on_assignment(&mut self, mut accepted: Accepted, env: &Env) {
+        let assignment = Arc::make_mut(&mut accepted.assignment);
         match env.mutant {
             Some(Mutant::AnyAnswerEndsAnAddition) => self.forged += 1,
             Some(Mutant::AloneWithoutALease) => assignment.policy.replicas = 1,
-            Some(Mutant::LeaseCountsFromTheAnswer) => sent = env.clock(self.id),
+            Some(Mutant::LeaseCountsFromTheAnswer) => accepted.sent = env.clock(self.id),
             _ => {}
         }
         assignment.group.version += self.forged;
-        self.set.on_assignment(&assignment, sent);
-        self.assignment = assignment;
+        inform_set(&mut self.set, &accepted);
+        self.latest = accepted;
     }
 
     pub fn request_set_change(&mut self, env: &Env) -> Option<SetChange> {
@@ -86,15 +90,16 @@ impl Master {
         change.version -= self.forged;
         if env.breaks(Mutant::RemovalCountsBeforeItIsGranted) && change.caught_up.is_empty() {
             self.forged += 1;
-            self.assignment.group.version += 1;
-            (self.assignment.group.set, self.assignment.lease) = (change.set.clone(), false);
-            self.set.on_assignment(&self.assignment, now);
+            let assignment = Arc::make_mut(&mut self.latest.assignment);
+            assignment.group.version += 1;
+            assignment.group.set = change.set.clone();
+            inform_set(&mut self.set, &self.latest);
         }
         Some(change)
     }
 
     fn add_any_member(&self) -> Option<SetChange> {
-        let mut group = self.assignment.group.clone();
+        let mut group = self.latest.assignment.group.clone();
         let hello = self.streams.values().find(|stream| group.set.insert(stream.hello.member))?.hello;
         Some(SetChange {
             epoch: group.epoch,
@@ -148,13 +153,14 @@ impl Master {
         }
     }
 
-    pub fn on_tick(&mut self, env: &Env) {
+    /// Returns the change of the sync state set that the master wants.
+    pub fn on_tick(&mut self, env: &Env) -> Option<SetChange> {
         for (connection, _) in
             self.streams.extract_if(.., |_, stream| env.now > stream.heard_at + IDLE_TIMEOUT_MS)
         {
             self.set.on_close(connection);
         }
-        self.set.on_tick(env.clock(self.id));
+        advance_set(&mut self.set, Some(&self.latest), env.clock(self.id))
     }
 
     /// Runs after every event: advances the confirm offset, acknowledges sends and replicates the log.
@@ -169,7 +175,7 @@ impl Master {
         }
         log.confirm(confirmed);
         while let Some((end, topic)) = self.pending_acks.pop_front_if(|(end, _)| *end <= confirmed) {
-            if self.assignment.group.set.len() == 1 {
+            if self.latest.assignment.group.set.len() == 1 {
                 env.ledger.check_not_replaced(self.id, self.set.epoch())?;
             }
             env.ledger.on_acknowledged(self.id, self.set.epoch(), &log.bytes[..end as usize], topic)?;

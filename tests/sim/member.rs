@@ -1,16 +1,18 @@
-//! A simulated machine and its broker. As in production, the broker has one controller request in flight at a time and
-//! applies a new role some time after learning of it.
+//! A simulated machine and its broker. It drives the production `Exchange` and `Tracker`, and as in production applies
+//! a new role some time after learning of it.
 
 use std::ops::Range;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use broker::role::TargetRole;
-use broker::role::controller_mode::decide::{RoleGrant, decide_target_role, is_stale};
-use broker::role::controller_mode::history;
-use protocol::bodies::failover::{
-    AlterSyncStateSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender,
+use broker::role::controller_mode::decide::{
+    RoleGrant, UncleanMark, decide_target_role, decide_unclean_mark,
 };
-use replication::sync_set::SetChange;
+use broker::role::controller_mode::exchange::{
+    Accepted, Condition, ControllerError, Exchange, Identity, Request, Step, Successors,
+};
+use broker::role::controller_mode::standing::{Acting, Tracker};
+use protocol::bodies::failover::{Assignment, MemberId};
 use store::disk::memory::MemoryDisk;
 use store::{RoleGeneration, Scrub};
 
@@ -20,10 +22,13 @@ use crate::ledger::{Checked, ensure};
 use crate::log::Log;
 use crate::master::Master;
 use crate::mutants::Mutant;
-use crate::network::{CONTROLLERS, Call, Message, Request, ToSlave};
+use crate::network::{CONTROLLERS, Call, Message, ToSlave};
 use crate::slave::Slave;
 use crate::storage;
 use crate::world::{Env, YEAR_MS};
+
+/// The default of `slaveTimeout`.
+const HANDOVER_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 pub struct Member {
     pub id: MemberId,
@@ -49,13 +54,13 @@ pub struct Process {
     pub log: Log,
     pub role: Role,
     target_role: Option<(TargetRole, RoleGrant)>,
-    assignment: Option<(Assignment, Instant)>,
-    /// When the open request was sent, and whether it is a heartbeat.
-    open_request: Option<(Instant, bool)>,
-    next_request: u64,
-    needs_report: bool,
-    /// `writable` and `master_lost` as last reported.
-    last_reported: (Option<u64>, Option<u64>),
+    exchange: Exchange,
+    awaited: Awaited,
+    tracker: Tracker,
+    /// Whether a heartbeat is wanted before it is due.
+    has_news: bool,
+    /// When it last received data from a master.
+    last_contact: Option<Instant>,
     pub unfit_until: u64,
     /// When its disk hangs: it neither appends nor flushes.
     pub hangs: Option<Range<u64>>,
@@ -63,6 +68,13 @@ pub struct Process {
     pub scrub: Scrub,
     /// A pass of the scrub is complete.
     pub has_scrubbed: bool,
+}
+
+/// What the exchange with the controllers waits for. The deadlines are on the member's clock.
+#[derive(Clone, Copy)]
+enum Awaited {
+    Response { sent: Instant, deadline: Instant },
+    NextRound { deadline: Instant, ends_with_news: bool },
 }
 
 pub enum Role {
@@ -128,8 +140,7 @@ impl Member {
             self.snapshot = Some((storage::snapshot(&self.disk), process.log.bytes.clone()));
         }
         process.on_message(from, message, env)?;
-        self.damaged &=
-            process.assignment.as_ref().is_none_or(|(known, _)| known.group.unclean.contains(&self.id));
+        self.damaged &= process.assignment().is_none_or(|known| known.group.unclean.contains(&self.id));
         let log = &process.log;
         let epoch = match &mut process.role {
             Role::Master(master) => master.advance(log, env).map(|()| Some(master.set.epoch()))?,
@@ -160,11 +171,20 @@ impl Member {
                 _ => Role::Slave(Slave::new(id, None, RoleGrant::default())),
             },
             target_role: None,
-            assignment: None,
-            open_request: None,
-            next_request: env.now + env.random_below(400),
-            needs_report: false,
-            last_reported: (None, None),
+            exchange: Exchange::new(Identity {
+                group: GROUP.into(),
+                member: id,
+                store_id: id.to_string(),
+                address: id.to_string(),
+                ..Identity::default()
+            }),
+            awaited: Awaited::NextRound {
+                deadline: env.clock(id) + Duration::from_millis(env.random_below(400)),
+                ends_with_news: false,
+            },
+            tracker: Tracker::default(),
+            has_news: false,
+            last_contact: None,
             unfit_until: 0,
             hangs: None,
             caught_up: false,
@@ -185,7 +205,7 @@ impl Process {
                 env.send(self.id, from, storage::on_range_request(&self.log, range, &peer_history)?)
             }
             (Message::RangeCopy(range, copy), _) => self.log.store.repair(range, &copy)?,
-            (Message::Notification, _) => self.needs_report = true,
+            (Message::Notification, _) => self.has_news = true,
             (Message::Response(call, response), _) if call == self.call => self.on_response(response, env)?,
             (Message::Append { process, generation }, _) if process == self.call.process => {
                 self.append(generation, env)?
@@ -197,7 +217,12 @@ impl Process {
                 env.send(self.id, from, Message::ToSlave(connection, ToSlave::Close))
             }
             (Message::ToSlave(connection, message), Role::Slave(follower)) => {
+                let was_caught_up = self.caught_up;
+                if follower.is_data(connection, &message) {
+                    self.last_contact = Some(env.clock(self.id));
+                }
                 follower.on_message(connection, message, &mut self.log, &mut self.caught_up, env)?;
+                self.has_news |= self.caught_up != was_caught_up;
             }
             _ => {}
         }
@@ -214,18 +239,19 @@ impl Process {
         if flushes {
             store.flush_now();
         }
+        let mut change = None;
         match &mut self.role {
-            Role::Master(master) => {
-                master.on_tick(env);
-                self.needs_report |= master.set.decide_change(env.clock(self.id)).is_some();
-            }
+            Role::Master(master) => change = master.on_tick(env),
             Role::Slave(follower) if flushes => follower.report(&self.log, env),
             Role::Slave(follower) => follower.on_tick(&self.log, env),
             Role::Waiting => {}
         }
-        let role_status = self.role_status(env);
-        env.full_after_epoch.take_if(|epoch| role_status.0 > Some(*epoch));
-        if role_status.0.is_some() && env.producing {
+        self.tracker.on_change(change);
+        self.track_role(env);
+
+        let writable = self.tracker.status().writable;
+        env.full_after_epoch.take_if(|epoch| writable > Some(*epoch));
+        if writable.is_some() && env.producing {
             let longest = if env.random.one_in(8) { 1_500 } else { 50 };
             let delay = env.random_below(longest);
             env.after(
@@ -234,16 +260,26 @@ impl Process {
                 Message::Append { process: self.call.process, generation: self.log.store.role_generation() },
             );
         }
-        if env.now >= self.next_request
-            || self.open_request.is_none() && (self.needs_report || role_status != self.last_reported)
-        {
-            self.report(env);
+
+        let now = env.clock(self.id);
+        match self.awaited {
+            Awaited::Response { sent, deadline } if now >= deadline => {
+                let timed_out = Err(ControllerError::NoLeader(String::new()));
+                let next = self.exchange.on_response(timed_out, sent, now).next;
+                self.take_steps(next, env);
+            }
+            Awaited::NextRound { deadline, ends_with_news }
+                if now >= deadline || ends_with_news && self.has_news =>
+            {
+                self.report_now(env)
+            }
+            _ => {}
         }
         Ok(())
     }
 
     fn maintain_disk(&mut self, env: &mut Env) -> Checked {
-        let is_replaceable = self.assignment.as_ref().is_some_and(|(known, _)| {
+        let is_replaceable = self.assignment().is_some_and(|known| {
             let mut others = known.group.set.difference(&known.group.unclean);
             matches!(self.role, Role::Master(_)) && others.any(|other| *other != self.id)
         });
@@ -278,128 +314,168 @@ impl Process {
         }
     }
 
-    /// Returns the heartbeat's `writable` and `master_lost` epochs.
-    fn role_status(&self, env: &Env) -> (Option<u64>, Option<u64>) {
-        let epoch = self.target_role.map(|(_, grant)| grant.epoch);
-        match &self.role {
-            Role::Master(master) if master.set.check_writable(env.clock(self.id)).is_ok() => (epoch, None),
-            Role::Slave(follower) if follower.lost => (None, epoch),
-            _ => (None, None),
+    fn assignment(&self) -> Option<&Assignment> {
+        self.exchange.known().map(|known| &*known.assignment)
+    }
+
+    fn track_role(&mut self, env: &Env) {
+        let acting = match (&self.role, self.target_role) {
+            (Role::Master(master), _) => Acting::master(&master.set, env.clock(self.id)),
+            (Role::Slave(follower), Some((_, grant))) if follower.lost => {
+                Acting::CutOff { epoch: grant.epoch }
+            }
+            _ => Acting::Other,
+        };
+        self.tracker.on_role(self.id, self.exchange.known().map(|known| &*known.assignment), acting);
+        self.has_news |= self.tracker.take_news();
+    }
+
+    /// Begins a round, unless a request is open.
+    pub fn report_now(&mut self, env: &mut Env) {
+        if matches!(self.awaited, Awaited::NextRound { .. }) {
+            self.has_news = false;
+            let first = self.exchange.begin_round();
+            self.take_steps(first, env);
         }
     }
 
-    /// Registers, or sends a heartbeat.
-    pub fn report(&mut self, env: &mut Env) {
-        (self.last_reported, self.needs_report) = (self.role_status(env), false);
-        let (member, store) = (self.id, &self.log.store);
-        let log = history(store).log_end();
-        let failing = self
-            .hangs
-            .as_ref()
-            .is_some_and(|hangs| env.now >= hangs.start + env.setup.policy.election_timeout_ms);
-        let full = !failing && (env.now < self.unfit_until || env.full_after_epoch.is_some());
-        let request = match &self.assignment {
-            None => Request::Register(Register {
-                group: GROUP.into(),
-                member,
-                store_id: member.to_string(),
-                address: member.to_string(),
-                unclean: store.is_unclean(),
-                log,
-                promised: store.epochs().promised,
-                ..Register::default()
-            }),
-            Some((known, _)) => Request::Heartbeat(Heartbeat {
-                from: Sender { group: GROUP.into(), member, incarnation: known.incarnation },
-                log,
-                confirmed: store.confirmed(),
-                writable: self.last_reported.0,
-                master_lost: self.last_reported.1,
-                unfit: full || failing,
-                full,
-                failing,
-                restarted: !self.caught_up,
-                ever_confirmed: history(store).position(store.ever_confirmed()),
-                begin: Some(store.begin()),
-                damaged: store.is_damaged(),
-                has_gaps: store.first_hole().is_some(),
-                wall_ms: env.wall_ms(member),
-                ..Heartbeat::default()
-            }),
+    /// Takes the steps of the exchange until one has to wait.
+    fn take_steps(&mut self, mut step: Step, env: &mut Env) {
+        let now = env.clock(self.id);
+        self.awaited = loop {
+            step = match step {
+                Step::Register => self.exchange.register(&self.log.store),
+                Step::Heartbeat => {
+                    self.track_role(env);
+                    let condition = self.condition(env);
+                    self.exchange.heartbeat(&self.log.store, &condition, now)
+                }
+                Step::ProposeChange => {
+                    let change = self.master().and_then(|master| master.request_set_change(env));
+                    self.exchange.on_proposal(change, now)
+                }
+                Step::ListSuccessors => {
+                    let successors = self.successors(env);
+                    self.exchange.on_successors(successors)
+                }
+                // Hands over without pausing writes first: safety must not depend on the pause.
+                Step::Drain => self.exchange.on_drained(true, now),
+                Step::Suspend => {
+                    self.end_role(env);
+                    self.target_role = None;
+                    self.exchange.begin_round()
+                }
+                Step::Send { request, timeout } => {
+                    self.send(request, env);
+                    break Awaited::Response { sent: now, deadline: now + timeout };
+                }
+                Step::Rest(rest) => {
+                    break Awaited::NextRound {
+                        deadline: now + rest.duration,
+                        ends_with_news: rest.error.is_none(),
+                    };
+                }
+            };
         };
-        self.send_request(request, env);
     }
 
-    fn send_request(&mut self, request: Request, env: &mut Env) {
+    fn master(&mut self) -> Option<&mut Master> {
+        if let Role::Master(master) = &mut self.role { Some(master) } else { None }
+    }
+
+    fn is_failing(&self, env: &Env) -> bool {
+        self.hangs.as_ref().is_some_and(|hangs| env.now >= hangs.start + env.setup.policy.election_timeout_ms)
+    }
+
+    fn condition(&self, env: &Env) -> Condition {
+        let is_full = env.now < self.unfit_until || env.full_after_epoch.is_some();
+        Condition {
+            status: self.tracker.status(),
+            last_contact: self.last_contact,
+            is_caught_up: self.caught_up,
+            is_full,
+            has_room: !is_full,
+            is_failing: self.is_failing(env),
+            wall_ms: env.wall_ms(self.id),
+            ..Condition::default()
+        }
+    }
+
+    fn successors(&self, env: &Env) -> Successors {
+        let Role::Master(master) = &self.role else { return Successors::default() };
+        Successors {
+            epoch: master.set.epoch(),
+            members: master.set.successors(env.clock(self.id)),
+            is_failing: self.is_failing(env),
+            retry_delay: HANDOVER_RETRY_DELAY,
+        }
+    }
+
+    fn send(&mut self, request: Request, env: &mut Env) {
+        if let Request::AlterSet(request) = &request {
+            faults::on_alter_set(request, env);
+        }
         self.call.id += 1;
-        self.open_request = Some((env.clock(self.id), matches!(request, Request::Heartbeat(_))));
-        self.next_request = env.now + env.setup.policy.lease_ms / 2;
         env.send(self.id, CONTROLLERS, Message::Request(self.call, request));
     }
 
-    fn on_response(&mut self, response: Option<Assignment>, env: &mut Env) -> Checked {
-        let Some((sent, was_heartbeat)) = self.open_request.take() else { return Ok(()) };
-        self.next_request = env.now + env.setup.policy.heartbeat_interval_ms;
-        let Some(mut response) = response else {
-            self.end_role(env);
-            (self.assignment, self.target_role, self.needs_report) = (None, None, true);
-            return Ok(());
-        };
-        if self.assignment.as_ref().is_some_and(|(known, _)| is_stale(known, &response)) {
-            return Ok(());
-        }
-        ensure(response.group_time_ms.is_none_or(|time| time < YEAR_MS), || {
-            "one wrong clock sets the group's time".to_owned()
-        })?;
-        if let Some(master) =
-            response.group.master.as_mut().filter(|_| env.breaks(Mutant::ElectsAnIdNotALife))
+    fn on_response(&mut self, mut response: Option<Assignment>, env: &mut Env) -> Checked {
+        let Awaited::Response { sent, .. } = self.awaited else { return Ok(()) };
+        if let Some(response) = response.as_mut().filter(|_| env.breaks(Mutant::ElectsAnIdNotALife))
+            && let Some(master) = &mut response.group.master
         {
             master.incarnation = response.incarnation;
         }
-        if self.log.store.is_unclean() && !response.group.unclean.contains(&self.id) {
-            self.log.store.clear_unclean()?;
+
+        let response = response.ok_or(ControllerError::Unregistered);
+        let outcome = self.exchange.on_response(response, sent, env.clock(self.id));
+        if let Some(accepted) = outcome.accepted {
+            self.apply(accepted, env)?;
         }
-        let from = Sender { group: GROUP.into(), member: self.id, incarnation: response.incarnation };
-        if let Role::Master(master) = &mut self.role
-            && master.set.epoch() == response.group.epoch
-        {
-            master.on_assignment(response.clone(), sent, env);
-            if was_heartbeat
-                && let Some(SetChange { epoch, version, set, caught_up }) = master.request_set_change(env)
-            {
-                let request = AlterSyncStateSet { from, epoch, version, set, level: caught_up };
-                faults::on_alter_set(&request, env);
-                self.send_request(Request::AlterSet(request), env);
-            } else if was_heartbeat && let Some(to) = response.switchover {
-                // Hands over without pausing writes first: safety must not depend on the pause.
-                self.send_request(Request::HandOver(HandOver { from, epoch: response.group.epoch, to }), env);
-            }
+        self.take_steps(outcome.next, env);
+        Ok(())
+    }
+
+    fn apply(&mut self, accepted: Accepted, env: &Env) -> Checked {
+        let assignment = &accepted.assignment;
+        ensure(assignment.group_time_ms.is_none_or(|time| time < YEAR_MS), || {
+            "one wrong clock sets the group's time".to_owned()
+        })?;
+
+        // No segments are deleted here, so no slave lacks any.
+        let store = &self.log.store;
+        match decide_unclean_mark(self.id, assignment, store, false) {
+            UncleanMark::Keep => {}
+            UncleanMark::Set => store.mark_unclean()?,
+            UncleanMark::Clear => store.clear_unclean()?,
         }
-        self.assignment = Some((response, sent));
+
+        if let Some(master) = self.master().filter(|master| master.set.epoch() == assignment.group.epoch) {
+            master.on_assignment(accepted, env);
+        }
         Ok(())
     }
 
     fn apply_target_role(&mut self, env: &mut Env) -> Checked {
-        let is_new = |(known, _): &&(Assignment, Instant)| {
-            self.target_role != Some(decide_target_role(self.id, known))
-        };
-        let Some((assignment, sent)) = self.assignment.as_ref().filter(is_new).cloned() else {
-            return Ok(());
-        };
-        let (target_role, grant) = decide_target_role(self.id, &assignment);
+        let is_new =
+            |known: &&Accepted| self.target_role != Some(decide_target_role(self.id, &known.assignment));
+        let Some(accepted) = self.exchange.known().filter(is_new).cloned() else { return Ok(()) };
+        let (target_role, grant) = decide_target_role(self.id, &accepted.assignment);
         env.trace(format_args!("member {} transitions to {target_role:?} in epoch {}", self.id, grant.epoch));
         self.end_role(env);
         self.target_role = Some((target_role, grant));
         self.role = match target_role {
             TargetRole::Master if self.log.store.epochs().promised <= grant.epoch => {
                 let mut master = Master::begin(self.id, grant.epoch, &mut self.log, env)?;
-                master.on_assignment(assignment, sent, env);
-                self.caught_up = true;
+                master.on_assignment(accepted, env);
+                self.has_news |= !std::mem::replace(&mut self.caught_up, true);
                 Role::Master(Box::new(master))
             }
-            TargetRole::Slave { .. } => {
-                Role::Slave(Slave::new(self.id, assignment.group.master.map(|master| master.member), grant))
-            }
+            TargetRole::Slave { .. } => Role::Slave(Slave::new(
+                self.id,
+                accepted.assignment.group.master.as_ref().map(|master| master.member),
+                grant,
+            )),
             _ => Role::Waiting,
         };
         Ok(())

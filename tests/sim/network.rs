@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use protocol::bodies::failover::{AlterSyncStateSet, Assignment, HandOver, Heartbeat, MemberId, Register};
+use broker::role::controller_mode::exchange::Request;
+use protocol::bodies::failover::{Assignment, MemberId};
 use replication::epochs::History;
 use replication::wire::Hello;
 use store::RoleGeneration;
@@ -43,14 +44,6 @@ pub struct Call {
     pub id: u64,
     pub process: u64,
     pub boot: u64,
-}
-
-#[derive(Clone)]
-pub enum Request {
-    Register(Register),
-    Heartbeat(Heartbeat),
-    AlterSet(AlterSyncStateSet),
-    HandOver(HandOver),
 }
 
 #[derive(Clone)]

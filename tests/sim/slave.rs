@@ -45,6 +45,12 @@ impl Slave {
         Some(self.stream.as_ref()?.joined.as_ref()?.0)
     }
 
+    /// Returns whether a message is a frame of its current replication stream.
+    pub fn is_data(&self, connection: u64, message: &ToSlave) -> bool {
+        let is_current = self.stream.as_ref().is_some_and(|stream| stream.connection == connection);
+        is_current && matches!(message, ToSlave::Frame { .. })
+    }
+
     pub fn on_tick(&mut self, log: &Log, env: &mut Env) {
         match &self.stream {
             Some(stream) if env.now > stream.heard_at + IDLE_TIMEOUT_MS => self.close(env),

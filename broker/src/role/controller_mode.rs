@@ -2,17 +2,20 @@
 //!
 //! - `failover`: the state shared with the rest of the broker; `monitor`: keeps its [`ReplicaState`] up to date
 //! - `controllers`: finds the controller leader; `report`: sends it heartbeats and applies its responses
-//! - [`decide`]: maps the controllers' response to a target role, without I/O
+//! - without I/O, and shared with the simulation: [`exchange`]: the requests to the controllers and what follows from
+//!   the responses; [`standing`]: whether the member can do its work; [`decide`]: its target role
 //! - `promotion`: starts a master's epoch; `handover`: planned switchover; `retirement`: graceful shutdown
 
 mod controllers;
 pub mod decide;
+pub mod exchange;
 pub mod failover;
 mod handover;
 mod monitor;
 pub(super) mod promotion;
 mod report;
 mod retirement;
+pub mod standing;
 
 use std::io;
 use std::sync::Arc;

@@ -13,22 +13,11 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::exchange::{self, ControllerError};
 use crate::broker::Broker;
 
 /// Retry interval per controller while there is no leader.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Reason why a request to the controllers returned no assignment.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum ControllerError {
-    /// The request may still have taken effect.
-    #[error("no controller of controllerAddr={0} responds as the leader")]
-    NoLeader(String),
-    #[error("the controllers do not know this process")]
-    Unregistered,
-    #[error("{0}")]
-    Rejected(String),
-}
 
 /// Connection to the controller leader.
 pub(super) struct Controllers {
@@ -59,10 +48,10 @@ impl Controllers {
     pub async fn call(
         &mut self,
         broker: &Broker,
-        code: RequestCode,
-        body: Vec<u8>,
+        request: &exchange::Request,
         request_timeout: Duration,
     ) -> LeaderResponse {
+        let (code, body) = encode(request);
         let request = Arc::new(Request { code, token: token(broker).await?, body, request_timeout });
         let addresses = broker.live.load().controllers.clone();
         // Any of them may be the next leader.
@@ -139,6 +128,15 @@ impl Request {
 impl EncodeExt for Request {
     fn encode(&self, w: &mut ExtWriter<'_>) {
         w.text("token", &self.token);
+    }
+}
+
+fn encode(request: &exchange::Request) -> (RequestCode, Vec<u8>) {
+    match request {
+        exchange::Request::Register(body) => (RequestCode::CONTROLLER_REGISTER_BROKER, body.encode()),
+        exchange::Request::Heartbeat(body) => (RequestCode::BROKER_HEARTBEAT, body.encode()),
+        exchange::Request::AlterSet(body) => (RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET, body.encode()),
+        exchange::Request::HandOver(body) => (RequestCode::CONTROLLER_ELECT_MASTER, body.encode()),
     }
 }
 

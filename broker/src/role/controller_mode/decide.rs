@@ -1,6 +1,7 @@
-//! Derives a member's target role from the controllers' assignment.
+//! Derives a member's target role and its mark of an unclean shutdown from the controllers' assignment.
 
 use protocol::bodies::failover::{Assignment, MemberId};
+use store::Store;
 
 use crate::role::state::TargetRole;
 
@@ -29,6 +30,35 @@ pub fn decide_target_role(member: MemberId, assignment: &Assignment) -> (TargetR
         Some(_) | None => TargetRole::Idle { id },
     };
     (target_role, RoleGrant { epoch: assignment.group.epoch, incarnation: assignment.incarnation })
+}
+
+/// What to do with the store's mark of an unclean shutdown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UncleanMark {
+    /// Leave it as it is.
+    Keep,
+    /// Set it.
+    Set,
+    /// Clear it.
+    Clear,
+}
+
+/// Decides the mark after an assignment. After a restart the log that ends last wins, wherever it begins, so a slave that
+/// `lacks_segments` of its master is marked and is no candidate.
+pub fn decide_unclean_mark(
+    member: MemberId,
+    assignment: &Assignment,
+    store: &Store,
+    lacks_segments: bool,
+) -> UncleanMark {
+    let is_unclean = store.is_unclean();
+    if lacks_segments && !is_unclean {
+        UncleanMark::Set
+    } else if is_unclean && !lacks_segments && !assignment.group.unclean.contains(&member) {
+        UncleanMark::Clear
+    } else {
+        UncleanMark::Keep
+    }
 }
 
 /// Returns whether an assignment is older than one already applied, which means that it comes from a former controller

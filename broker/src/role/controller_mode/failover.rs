@@ -7,6 +7,9 @@ use std::time::Instant;
 use protocol::bodies::failover::{Assignment, MemberId, Policy};
 use tokio::sync::{Notify, watch};
 
+use super::exchange::{Accepted, Retirement};
+use super::standing::RoleStatus;
+
 pub(super) const UNREGISTERED: &str = "not registered at the controllers";
 
 /// The state of this member in a group whose master is elected.
@@ -19,7 +22,7 @@ pub struct Failover {
     /// Requests forwarded to the master.
     pub forwarded: AtomicU64,
     /// The latest assignment from the controllers, and when it was requested.
-    pub(super) assignment: watch::Sender<Option<(Arc<Assignment>, Instant)>>,
+    pub(super) assignment: watch::Sender<Option<Accepted>>,
     /// Why the last request to controllers failed.
     pub(super) last_error: watch::Sender<Option<String>>,
     pub(super) replica_state: watch::Sender<ReplicaState>,
@@ -47,15 +50,13 @@ pub struct ReplicaState {
     pub since: Instant,
     /// `Ok` if the member is in the sync state set and, as the master, can acknowledge writes. Otherwise the reason.
     pub ready: Result<(), String>,
-    /// The epoch in which this member can acknowledge writes.
-    pub(super) writable: Option<u64>,
-    /// The epoch whose master is unreachable from this member.
-    pub(super) master_lost: Option<u64>,
+    /// What heartbeats report.
+    pub(super) status: RoleStatus,
 }
 
 impl ReplicaState {
     pub(super) fn new(route: Route, ready: Result<(), String>) -> ReplicaState {
-        ReplicaState { route, since: Instant::now(), ready, writable: None, master_lost: None }
+        ReplicaState { route, since: Instant::now(), ready, status: RoleStatus::default() }
     }
 
     /// Returns the state of a member that has no master and is not ready.
@@ -86,16 +87,6 @@ pub enum Route {
     Unavailable(String),
 }
 
-/// Progress of a graceful shutdown.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Retirement {
-    #[default]
-    No,
-    Requested,
-    /// The handover has completed or was abandoned.
-    Done,
-}
-
 impl Failover {
     /// Creates the state of a member that is not yet registered with the controllers.
     pub fn new(member: MemberId) -> Failover {
@@ -104,7 +95,7 @@ impl Failover {
 
     /// Returns the latest assignment, or `None` while this member is not registered.
     pub fn assignment(&self) -> Option<Arc<Assignment>> {
-        self.assignment.borrow().as_ref().map(|(assignment, _)| assignment.clone())
+        self.assignment.borrow().as_ref().map(|latest| latest.assignment.clone())
     }
 
     /// Returns the controllers' settings, or their defaults.

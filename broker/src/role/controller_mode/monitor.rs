@@ -9,10 +9,9 @@ use protocol::bodies::failover::Assignment;
 use replication::Confirmer;
 use tokio::time::sleep;
 
-use super::decide::decide_target_role;
 use super::failover::{Failover, ReplicaState, Route, UNREGISTERED};
+use super::standing::{Acting, Standing, Tracker, advance_set};
 use crate::broker::Broker;
-use crate::role::TargetRole;
 
 /// Interval at which a master checks its lease and its slaves' progress.
 const TICK: Duration = Duration::from_millis(50);
@@ -36,40 +35,26 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
     let mut assignment = failover.assignment.subscribe();
     let mut last_error = failover.last_error.subscribe();
     let mut paused = failover.paused.subscribe();
-    let mut proposed = None;
+    let mut tracker = Tracker::default();
 
     loop {
         // Read this first: a handover ends its pause only after recording the new epoch.
         let is_paused = *paused.borrow_and_update();
         let latest = assignment.borrow_and_update().clone();
 
-        let change = confirmer.with(|set, now| {
-            if let Some((assignment, sent)) = &latest {
-                set.on_assignment(assignment, *sent);
-                set.on_unfit(&assignment.unfit);
-            }
-            set.on_tick(now);
-            set.decide_change(now)
-        });
-        if change != proposed {
-            proposed = change;
-            failover.heartbeat_now.notify_one();
-        }
+        tracker.on_change(confirmer.with(|set, now| advance_set(set, latest.as_ref(), now)).flatten());
 
-        let mut state = match &latest {
-            None => unregistered(broker, failover),
-            Some((latest, _)) => match decide_target_role(failover.member, latest).0 {
-                TargetRole::Master => master_state(broker, confirmer, latest.group.epoch),
-                TargetRole::Slave { .. } => slave_state(broker, failover, latest),
-                TargetRole::Idle { .. } => {
-                    ReplicaState::unavailable("the controllers have not elected a master".to_owned())
-                }
-            },
-        };
+        let latest = latest.as_ref().map(|latest| &*latest.assignment);
+        let standing = tracker.on_role(failover.member, latest, acting(broker, confirmer));
+        let mut state =
+            ReplicaState { status: tracker.status(), ..describe(broker, failover, latest, standing) };
         if is_paused && state.route == Route::Local {
             state.route = Route::Unavailable("the master is handing over to another member".to_owned());
         }
         publish(failover, state);
+        if tracker.take_news() {
+            failover.heartbeat_now.notify_one();
+        }
 
         tokio::select! {
             () = sleep(TICK), if broker.role.is_master() => {}
@@ -83,6 +68,38 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
     }
 }
 
+fn acting(broker: &Broker, confirmer: &Confirmer) -> Acting {
+    let epoch = broker.role.grant().epoch;
+    match confirmer.with(|set, now| Acting::master(set, now)).filter(|_| broker.role.is_master()) {
+        Some(master) => master,
+        None if broker.role.link().state().lost => Acting::CutOff { epoch },
+        None => Acting::Other,
+    }
+}
+
+fn describe(
+    broker: &Broker,
+    failover: &Failover,
+    latest: Option<&Assignment>,
+    standing: Standing,
+) -> ReplicaState {
+    match (latest, standing) {
+        (None, _) | (_, Standing::Unregistered) => unregistered(broker, failover),
+        (_, Standing::WithoutMaster) => {
+            ReplicaState::unavailable("the controllers have not elected a master".to_owned())
+        }
+        (Some(latest), Standing::TakingOver) => ReplicaState::unavailable(format!(
+            "this member is taking over as the master of epoch {}",
+            latest.group.epoch
+        )),
+        (_, Standing::Master(Ok(()))) => ReplicaState::new(Route::Local, Ok(())),
+        (_, Standing::Master(Err(reason))) => ReplicaState::unavailable(reason.to_string()),
+        (Some(latest), Standing::Slave { is_master_lost }) => {
+            slave_state(broker, failover, latest, is_master_lost)
+        }
+    }
+}
+
 fn publish(failover: &Failover, mut next: ReplicaState) {
     let last = failover.replica_state.borrow().clone();
     if discriminant(&next.route) == discriminant(&last.route) {
@@ -92,12 +109,8 @@ fn publish(failover: &Failover, mut next: ReplicaState) {
         return;
     }
 
-    let needs_heartbeat = (next.writable, next.master_lost) != (last.writable, last.master_lost);
     failover.is_open.store(next.route == Route::Local, Ordering::SeqCst);
     failover.replica_state.send_replace(next);
-    if needs_heartbeat {
-        failover.heartbeat_now.notify_one();
-    }
 }
 
 /// Returns the state of an unregistered member. Without controllers, a restarted member uses the master that the name
@@ -117,21 +130,9 @@ fn unregistered(broker: &Broker, failover: &Failover) -> ReplicaState {
     }
 }
 
-fn master_state(broker: &Broker, confirmer: &Confirmer, epoch: u64) -> ReplicaState {
-    let writable = confirmer.with(|set, now| (set.epoch() == epoch).then(|| set.check_writable(now)));
-    match writable.flatten().filter(|_| broker.role.is_master()) {
-        Some(Ok(())) => ReplicaState { writable: Some(epoch), ..ReplicaState::new(Route::Local, Ok(())) },
-        Some(Err(reason)) => ReplicaState::unavailable(reason.to_string()),
-        None => {
-            ReplicaState::unavailable(format!("this member is taking over as the master of epoch {epoch}"))
-        }
-    }
-}
-
-fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> ReplicaState {
+fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment, is_lost: bool) -> ReplicaState {
     let group = &latest.group;
     let link = broker.role.link();
-    let is_lost = broker.role.grant().epoch == group.epoch && link.state().lost;
     let route = match group.master.as_ref().filter(|_| !is_lost) {
         Some(master) => Route::Forward { epoch: group.epoch, address: master.address.clone() },
         None => Route::Unavailable(format!("the master of epoch {} is unreachable", group.epoch)),
@@ -145,5 +146,5 @@ fn slave_state(broker: &Broker, failover: &Failover, latest: &Assignment) -> Rep
         link.readiness().and(Err("not in the sync state set".to_owned()))
     };
 
-    ReplicaState { master_lost: is_lost.then_some(group.epoch), ..ReplicaState::new(route, ready) }
+    ReplicaState::new(route, ready)
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::failover::{Failover, ReplicaState, Retirement, Route};
+use super::exchange::{Accepted, Retirement};
+use super::failover::{Failover, ReplicaState, Route};
 use crate::broker::Broker;
 
 /// How long a stopping pod keeps forwarding, to give the operator time to redirect its Service. Connecting to a deleted
@@ -67,7 +68,7 @@ async fn leave_set(broker: &Broker, failover: &Failover) {
     let mut link = broker.role.link().changes();
     let mut assignment = failover.assignment.subscribe();
     let is_out = assignment.wait_for(|latest| {
-        latest.as_ref().is_none_or(|(latest, _)| {
+        latest.as_ref().is_none_or(|Accepted { assignment: latest, .. }| {
             !latest.group.set.contains(&failover.member)
                 || latest.group.set.len() <= latest.policy.min_in_sync
         })
