@@ -97,6 +97,7 @@ impl Process {
         shutdown: Shutdown,
     ) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
+        remoting::tls::dead_peers::set_timeout(base.config.dead_peer_timeout);
         daemon::config::log_unknown(&base.config.unknown);
 
         let health = Health::new();

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use daemon::logs::{self, LogFormat};
 use protocol::bodies::failover::Policy;
@@ -38,6 +39,7 @@ config_struct! {
         pub token_file: Option<PathBuf> = key::adminTokenFile,
         pub store: PathBuf = key::controllerStorePath.path_or(default_store_dir),
         pub address: String = key::controllerAddress.parsed("host:port", parse_address, String::clone),
+        pub dead_peer_timeout: Duration = key::deadPeerTimeoutSeconds,
         pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
         /// Settings that can be changed at runtime.
         pub live: Live = unprinted(Live::read),

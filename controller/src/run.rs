@@ -91,6 +91,7 @@ pub async fn run(
 ) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
+    remoting::tls::dead_peers::set_timeout(config.dead_peer_timeout);
 
     let path = config.store.clone();
     let token_file = config.token_file.clone();

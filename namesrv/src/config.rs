@@ -37,6 +37,7 @@ config_struct! {
         pub kv_config_wait: Duration = key::kvConfigWaitMillis,
         pub config_store_path: Option<PathBuf> = key::configStorePath,
         pub config_black_list: String = key::configBlackList,
+        pub dead_peer_timeout: Duration = key::deadPeerTimeoutSeconds,
         pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
         pub log_level: String = key::logLevel,
         pub server_channel_max_idle_time: Duration = key::serverChannelMaxIdleTimeSeconds,

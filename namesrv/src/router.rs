@@ -221,6 +221,11 @@ impl Handler for Router {
             && !self.server.has_brokers()
     }
 
+    /// Clients poll routes only every 30 s, so each second that a lost broker stays in them adds to their outage.
+    fn shortens_dead_peer_timeout(&self, request: &Request<'_>) -> bool {
+        request.code() == RequestCode::REGISTER_BROKER
+    }
+
     fn classify(&self, peer: &Peer, frame: &FrameView<'_>) -> PeerClass {
         let is_member =
             peer.tls.may_act_as_member() && self.server.access.is_from_member(peer.socket_ip, frame);

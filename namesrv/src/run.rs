@@ -84,6 +84,7 @@ impl Listeners {
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
+    remoting::tls::dead_peers::set_timeout(config.dead_peer_timeout);
 
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;

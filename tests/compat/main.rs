@@ -4,6 +4,7 @@
 mod archive;
 mod browser;
 mod clients;
+mod dead_peers;
 mod filters;
 mod grpc;
 mod jms;

@@ -37,6 +37,7 @@ const CHECKED_IN_PLACE: &[&str] = &[
     "crates/daemon/src/tls.rs",
     "crates/remoting/src/resolver.rs",
     "crates/store/src/threads.rs",
+    "crates/tls/src/dead_peers.rs",
     "operator/src/watch.rs",
 ];
 

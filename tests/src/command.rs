@@ -44,6 +44,30 @@ pub fn output(command: &mut Command) -> String {
     out.into_owned()
 }
 
+/// Runs the calling test again in a network namespace of its own. Returns true there, and false in the first run once
+/// the second has passed.
+///
+/// # Panics
+/// When the second run fails.
+pub fn isolate_network() -> bool {
+    const ISOLATED: &str = "TEST_NETWORK_ISOLATED";
+    if std::env::var_os(ISOLATED).is_some() {
+        output(Command::new("ip").args(["link", "set", "lo", "up"]));
+        return true;
+    }
+
+    let mut test = Command::new("unshare");
+    if !rustix::process::getuid().is_root() {
+        test.arg("--map-root-user");
+    }
+    test.arg("--net").arg(std::env::current_exe().expect("this test has a path")).env(ISOLATED, "1");
+    let thread = std::thread::current();
+    let report = output(test.args(["--nocapture", "--exact", thread.name().expect("a test has a name")]));
+    assert!(report.contains(" 1 passed;"), "{report}");
+    print!("{report}");
+    false
+}
+
 /// Starts `gantry up`.
 pub fn up(
     manifest: &Path,

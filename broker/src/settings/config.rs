@@ -98,6 +98,7 @@ config_struct! {
         /// Initial values of the settings that can change at runtime.
         pub live: LiveSettings = Custom { read: LiveSettings::read, ..LiveSettings::FIELDS },
         pub limits: ConnectionLimits = ConnectionLimits::FIELDS,
+        pub dead_peer_timeout: Duration = key::deadPeerTimeoutSeconds,
         pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
         /// Keys that were provided but are not known settings.
         pub unknown: Vec<UnknownKey> = unprinted(|_| Vec::new()),

@@ -14,6 +14,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use remoting::containment::contain;
 use remoting::port_limit::{Permit, PortLimit};
 use remoting::shares::Shares;
+use remoting::tls::Socket;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::task::{LocalSet, spawn_local};
@@ -110,7 +111,7 @@ async fn serve(console: &Rc<Console>, stream: TcpStream, from: IpAddr, permit: &
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(MAX_HEAD_BYTES);
 
-    let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
+    let mut connection = pin!(http.serve_connection(TokioIo::new(Socket::from(stream)), service));
     if timeout(MAX_CONNECTION_AGE, connection.as_mut()).await.is_err() {
         connection.as_mut().graceful_shutdown();
         let _ = timeout(MAX_CONNECTION_AGE, connection).await;

@@ -17,6 +17,7 @@ config_struct! {
         pub name_servers: Vec<String> =
             Custom { read: name_servers, print: |list| key::namesrvAddr.print(&list.join(";")) },
         pub bind_address: IpAddr = key::bindAddress,
+        pub dead_peer_timeout: Duration = key::deadPeerTimeoutSeconds,
         pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
         pub log_level: String = key::logLevel,
         pub worker_threads: usize = key::workerThreads.with_default(default_worker_threads()),

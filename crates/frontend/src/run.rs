@@ -58,6 +58,7 @@ impl Process {
     /// [`RunError::Tls`] or [`RunError::Access`].
     pub fn start(config: &Config, log_state: fn(&str)) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
+        remoting::tls::dead_peers::set_timeout(config.dead_peer_timeout);
         let metrics = Metrics::new();
         let tls = daemon::tls::start(&config.tls, &metrics)?;
         // No client needs a cluster-level permission, so the cluster name does not matter.

@@ -132,6 +132,12 @@ pub trait Session: Send {
         false
     }
 
+    /// Returns whether others wait for the news that this peer is dead; see [`Socket::shorten_dead_peer_timeout`].
+    /// Called after each read.
+    fn needs_short_dead_peer_timeout(&self) -> bool {
+        false
+    }
+
     /// Returns whether responses are pending. Shutdown waits for them.
     fn has_pending_responses(&self) -> bool {
         false
@@ -421,6 +427,9 @@ impl Connection {
                 self.out.len() < limit && !session.0.holds_frames()
             })?;
             session.0.on_read_end(&mut self.out);
+            if session.0.needs_short_dead_peer_timeout() {
+                self.stream.shorten_dead_peer_timeout();
+            }
             if is_rejected {
                 return Err(CloseReason::TooManyConnections);
             }

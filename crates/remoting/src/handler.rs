@@ -23,6 +23,11 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether [`Session::needs_short_dead_peer_timeout`] holds for a connection from this request on.
+    fn shortens_dead_peer_timeout(&self, _request: &Request<'_>) -> bool {
+        false
+    }
+
     /// See [`Session::classify`].
     fn classify(&self, _peer: &Peer, _frame: &FrameView<'_>) -> PeerClass {
         PeerClass::Client
@@ -106,7 +111,7 @@ impl<H: Handler> Service for HandlerService<H> {
     type Session = HandlerSession<H>;
 
     fn accept(&self, peer: &Peer) -> HandlerSession<H> {
-        HandlerSession { handler: self.0.clone(), peer: peer.clone() }
+        HandlerSession { handler: self.0.clone(), peer: peer.clone(), has_short_timeout: false }
     }
 }
 
@@ -114,6 +119,7 @@ impl<H: Handler> Service for HandlerService<H> {
 pub struct HandlerSession<H> {
     handler: Arc<H>,
     peer: Peer,
+    has_short_timeout: bool,
 }
 
 impl<H: Handler> Session for HandlerSession<H> {
@@ -132,11 +138,16 @@ impl<H: Handler> Session for HandlerSession<H> {
         if self.handler.closes_on(&request) {
             return self.peer.mailbox.close();
         }
+        self.has_short_timeout |= self.handler.shortens_dead_peer_timeout(&request);
         let mut reply = Reply::default();
         self.handler.handle(&self.peer, &request, &mut reply);
         if !request.header.is_oneway() {
             reply.encode(&request.header, out);
         }
+    }
+
+    fn needs_short_dead_peer_timeout(&self) -> bool {
+        self.has_short_timeout
     }
 
     fn on_close(&mut self) {

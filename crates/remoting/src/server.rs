@@ -234,6 +234,8 @@ impl<S: Service> AcceptLoop<S> {
                 return;
             }
         };
+        // Clients of name servers keep connections on which they never send.
+        tls::dead_peers::probe(&socket);
         let id = NEXT_CONNECTION.fetch_add(1, Ordering::Relaxed);
         let timeout = self.service.requires_first_request().then_some(FIRST_REQUEST_TIMEOUT);
         let caller = Caller::Address(addr.ip().to_canonical());

@@ -8,10 +8,12 @@
 //! | `policy.rs` | the connections that each port admits, and the process-wide [`Tls`] handle |
 //! | `acceptor.rs`, `connector.rs` | establishing incoming and outgoing connections |
 //! | `socket.rs`, `session.rs` | reading and writing on an established connection |
+//! | `dead_peers.rs` | ending the connections of peers whose host is gone |
 
 mod acceptor;
 mod configs;
 mod connector;
+pub mod dead_peers;
 mod pem;
 mod policy;
 mod session;

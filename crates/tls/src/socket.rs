@@ -1,4 +1,5 @@
 //! A connection that is either encrypted or plain. The overhead for a plain one is one branch per read and write.
+//! It ends with an error when its peer is dead; see [`crate::dead_peers`].
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
@@ -6,16 +7,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 
+use rustix::io::Errno;
+use rustix::net::{Shutdown, shutdown};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 use crate::Kind;
+use crate::dead_peers::WatchedStream;
 use crate::session::Session;
 
 /// Both directions of a connection, for use by one task. Use either its non-blocking `try_` methods or [`AsyncRead`]
 /// and [`AsyncWrite`], but not both.
 pub struct Socket {
-    tcp: TcpStream,
+    tcp: Arc<WatchedStream>,
     session: Option<Box<Session>>,
     /// The gauge of open connections that counts this one.
     open: Option<Arc<AtomicU64>>,
@@ -26,12 +30,18 @@ impl Socket {
         if let Some(open) = &open {
             open.fetch_add(1, Relaxed);
         }
-        Socket { tcp, session, open }
+        Socket { tcp: WatchedStream::new(tcp), session, open }
     }
 
-    /// Returns the underlying TCP stream, for its addresses and options.
+    /// Returns the underlying TCP stream, for its addresses and options. Do not write to it: a dead peer would go
+    /// unnoticed.
     pub fn tcp(&self) -> &TcpStream {
         &self.tcp
+    }
+
+    /// Notices a dead peer after two fifths of the usual time, but not before 4 s. This costs a probe per second.
+    pub fn shorten_dead_peer_timeout(&self) {
+        self.tcp.shorten_timeout();
     }
 
     /// Returns how the connection is protected.
@@ -85,10 +95,12 @@ impl Socket {
     /// some of them may already be encrypted.
     #[inline]
     pub fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut self.session {
+        let written = match &mut self.session {
             None => self.tcp.try_write(bytes),
             Some(session) => session.try_write(&self.tcp, bytes),
-        }
+        };
+        self.tcp.on_written();
+        written
     }
 }
 
@@ -110,9 +122,40 @@ impl Drop for Socket {
     }
 }
 
-fn poll_sent(session: &mut Session, tcp: &TcpStream, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+/// Reads from a plain connection. Like [`Socket::try_drain`], it saves the system call that would find the socket empty.
+fn poll_read_plain(tcp: &TcpStream, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    let room = buffer.remaining();
     loop {
-        match session.flush(tcp) {
+        ready!(tcp.poll_read_ready(cx))?;
+        let read = tcp.try_io(Interest::READABLE, || match tcp.try_read_buf(buffer)? {
+            read @ 1.. if read < room => Err(ErrorKind::WouldBlock.into()),
+            _ => Ok(()),
+        });
+        match read {
+            Err(e) if e.kind() != ErrorKind::WouldBlock => return Poll::Ready(Err(e)),
+            Err(_) if buffer.remaining() == room => {}
+            _ => return Poll::Ready(Ok(())),
+        }
+    }
+}
+
+fn poll_write_plain(tcp: &Arc<WatchedStream>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    loop {
+        ready!(tcp.poll_write_ready(cx))?;
+        let written = tcp.try_write(bytes);
+        tcp.on_written();
+        match written {
+            Err(e) if e.kind() == ErrorKind::WouldBlock => {}
+            written => return Poll::Ready(written),
+        }
+    }
+}
+
+fn poll_sent(session: &mut Session, tcp: &Arc<WatchedStream>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    loop {
+        let sent = session.flush(tcp);
+        tcp.on_written();
+        match sent {
             Err(e) if e.kind() == ErrorKind::WouldBlock => ready!(tcp.poll_write_ready(cx))?,
             sent => return Poll::Ready(sent),
         }
@@ -126,7 +169,7 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let Socket { tcp, session, .. } = self.get_mut();
-        let Some(session) = session else { return Pin::new(tcp).poll_read(cx, buffer) };
+        let Some(session) = session else { return poll_read_plain(tcp, cx, buffer) };
         // Flush pending output, so that a caller can wait for a response without flushing first, as with TCP. An error
         // surfaces in the read or the next write.
         let _ = poll_sent(session, tcp, cx);
@@ -145,7 +188,7 @@ impl AsyncRead for Socket {
 impl AsyncWrite for Socket {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let Socket { tcp, session, .. } = self.get_mut();
-        let Some(session) = session else { return Pin::new(tcp).poll_write(cx, bytes) };
+        let Some(session) = session else { return poll_write_plain(tcp, cx, bytes) };
         ready!(poll_sent(session, tcp, cx))?;
         // This also makes a task that only writes yield periodically.
         ready!(tcp.poll_write_ready(cx))?;
@@ -165,7 +208,13 @@ impl AsyncWrite for Socket {
             session.close();
             ready!(poll_sent(session, tcp, cx))?;
         }
-        Pin::new(tcp).poll_shutdown(cx)
+        let tcp_stream: &TcpStream = tcp;
+        let result = shutdown(tcp_stream, Shutdown::Write);
+        tcp.on_written();
+        Poll::Ready(match result {
+            Ok(()) | Err(Errno::NOTCONN) => Ok(()),
+            Err(e) => Err(e.into()),
+        })
     }
 }
 

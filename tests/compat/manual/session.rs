@@ -4,18 +4,16 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use std::{env, fs, thread};
+use std::{env, fs};
 
 use rustix::process::Signal;
 use tempfile::{NamedTempFile, TempDir};
 use testkit::wait::{self, DEADLINE};
-use tests::command::{built_suite, gantry, output};
+use tests::command::{built_suite, gantry, isolate_network};
 use tests::process::{KillOnDrop, Process};
 
 use super::transcript::{Step, steps};
 use super::{read, root};
-
-const ISOLATED: &str = "MANUAL_ISOLATED";
 
 /// Commands that change nothing. They are repeated until their output matches, because a reader is slower than this test.
 const QUERIES: &[&str] = &["gantry controllers", "gantry consume", "gantry group describe"];
@@ -26,17 +24,9 @@ const JVM: &str = "-Xmx512m -Xmn200m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -X
 
 /// Runs the calling test again in a network namespace of its own, and there runs the pages' commands in order.
 pub fn run_isolated(example: &str, pages: &[&str]) {
-    if env::var_os(ISOLATED).is_some() {
-        output(Command::new("ip").args(["link", "set", "lo", "up"]));
-        return run(example, pages);
+    if isolate_network() {
+        run(example, pages);
     }
-    let mut test = Command::new("unshare");
-    if !rustix::process::getuid().is_root() {
-        test.arg("--map-root-user");
-    }
-    test.arg("--net").arg(env::current_exe().unwrap()).env(ISOLATED, "1");
-    let report = output(test.args(["--exact", thread::current().name().unwrap()]));
-    assert!(report.contains(" 1 passed;"), "{report}");
 }
 
 fn run(example: &str, pages: &[&str]) {
