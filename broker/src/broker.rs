@@ -44,6 +44,7 @@ use crate::settings::config::Config;
 use crate::settings::live::{Change, ChangeError, LiveSettings};
 use crate::tables::catalog::Catalog;
 use crate::tables::clients::Clients;
+use crate::tables::inquiries::Inquiries;
 use crate::tables::locks::QueueLocks;
 use crate::tables::persist::LoadError;
 use crate::tables::requesters::Requesters;
@@ -101,6 +102,8 @@ pub struct Broker {
     pub writable_queues: WritableQueues,
     /// Requests relayed to clients that await a response.
     pub relay: Arc<Relay>,
+    /// Subscriptions that consumers reported on request.
+    pub inquiries: Inquiries,
     /// Connections that receive the replies of request-reply messaging.
     pub requesters: Requesters,
     /// Registration state per name server, including the topics that each has received.
@@ -183,6 +186,7 @@ impl Broker {
             unordered: UnorderedReaders::default(),
             writable_queues: WritableQueues::default(),
             relay: Arc::new(Relay::new(config.max_relayed, memory.clone())),
+            inquiries: Inquiries::default(),
             requesters: Requesters::default(),
             extra_properties: encode_properties(&[
                 (names::MSG_REGION, &config.region),

@@ -15,6 +15,7 @@ pub mod response;
 pub mod revocation;
 pub mod router;
 pub mod session;
+pub mod subscription_wait;
 pub mod tenant;
 pub(crate) mod throttle;
 pub mod wake;

@@ -2,7 +2,7 @@
 //!
 //! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`users`]; [`limits`] bounds
 //!   the first four
-//! - In memory only: [`clients`], [`locks`], [`requesters`], and pending offset [`resets`]
+//! - In memory only: [`clients`], [`inquiries`], [`locks`], [`requesters`], and pending offset [`resets`]
 //!
 //! [`catalog`] changes them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
 
@@ -10,6 +10,7 @@ pub mod budget;
 pub mod catalog;
 pub mod clients;
 pub mod groups;
+pub mod inquiries;
 pub mod limits;
 pub mod locks;
 pub mod offsets;

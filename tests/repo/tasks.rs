@@ -63,6 +63,7 @@ const FINITE_WORK: &[&str] = &[
     "broker/src/archive/topic.rs",
     "broker/src/connection/forward/replies.rs",
     "broker/src/connection/forward/upstream.rs",
+    "broker/src/connection/subscription_wait.rs",
     "broker/src/lite/pop.rs",
     "broker/src/metrics/sampler.rs",
     "broker/src/pop/assignment.rs",

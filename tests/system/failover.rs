@@ -10,6 +10,7 @@
 
 mod acl;
 mod clocks;
+mod consumers;
 mod controllers;
 pub mod damage;
 mod disks;

@@ -6,8 +6,10 @@
 //!
 //! - `classify`: selects the requests to forward; `upstream`: the connection to the master
 //! - `replies`: relays reply messages from the master; `producers`: relays heartbeats and transaction checks
+//! - `long_polls`: keeps consumers polling through a failover
 
 mod classify;
+mod long_polls;
 mod producers;
 mod replies;
 mod upstream;
@@ -29,8 +31,10 @@ use crate::connection::auth;
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
+use crate::handlers::pull_message;
 use crate::role::controller_mode::{Failover, ReplicaState, Route};
 use classify::{MasterNeed, need};
+use long_polls::{MAX_HIDDEN_OUTAGE, Poll};
 use upstream::Upstream;
 
 /// Queues and forwards the requests of one connection that this member cannot currently serve.
@@ -46,6 +50,8 @@ pub struct Forwarder {
     peer_epoch: u64,
     /// Whether this connection has an open [`Failover::enter`] call.
     has_entered: bool,
+    /// When the first long poll timed out since a request last reached a master.
+    polls_failing_since: Option<Instant>,
 }
 
 struct QueuedRequest {
@@ -67,7 +73,7 @@ impl Forwarder {
     pub fn new(broker: &Arc<Broker>, peer: &Peer) -> Option<Box<Forwarder>> {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
-            on_request: Some(replies::master_request_handler(broker.clone(), peer.mailbox.clone())),
+            on_request: Some(replies::master_request_handler(broker.clone(), peer)),
             ..broker.client_options()
         };
         Some(Box::new(Forwarder {
@@ -79,6 +85,7 @@ impl Forwarder {
             queued_bytes: 0,
             peer_epoch: 0,
             has_entered: false,
+            polls_failing_since: None,
         }))
     }
 
@@ -121,6 +128,7 @@ impl Forwarder {
         while !self.queued.is_empty() {
             let route = self.replica_state.borrow_and_update().route.clone();
             if self.enter() {
+                self.polls_failing_since = None;
                 return self.pop().map(|queued| ForwardAction::Serve(queued.frame));
             }
             if let Route::Forward { epoch, address } = &route
@@ -129,15 +137,16 @@ impl Forwarder {
                     self.upstream.connection(*epoch, address, peer.addr, auth::source(&self.broker, peer))
             {
                 let QueuedRequest { frame, received_at, .. } = self.pop()?;
+                self.polls_failing_since = None;
                 self.failover.forwarded.fetch_add(1, Relaxed);
                 self.upstream.forward(&master, &frame, received_at, self.broker.live.load().slave_timeout);
                 continue;
             }
 
-            return self
-                .deadline()
-                .filter(|at| Instant::now() >= *at)
-                .and_then(|_| self.time_out_oldest(route));
+            self.deadline().filter(|at| Instant::now() >= *at)?;
+            if let Some(action) = self.time_out_oldest(route) {
+                return Some(action);
+            }
         }
         None
     }
@@ -210,8 +219,16 @@ impl Forwarder {
         Some(from + self.broker.live.load().slave_timeout)
     }
 
+    /// Returns `None` if the request gets its response later.
     fn time_out_oldest(&mut self, route: Route) -> Option<ForwardAction> {
         let QueuedRequest { frame, need, received_at } = self.pop()?;
+        if let Some(poll) = Poll::of(&frame.view())
+            && (need == MasterNeed::Required || pull_message::is_master_only(&self.broker))
+            && self.polls_failing_since.get_or_insert_with(Instant::now).elapsed() < MAX_HIDDEN_OUTAGE
+        {
+            self.upstream.respond_empty(poll, Caller::of(&frame.view()), received_at);
+            return None;
+        }
         if need == MasterNeed::Preferred {
             return Some(ForwardAction::Serve(frame));
         }

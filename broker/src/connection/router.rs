@@ -17,13 +17,14 @@ use crate::connection::consumer_acks::Progress;
 use crate::connection::error::ResponseError;
 use crate::connection::ownership::Request;
 use crate::connection::requests::{self, OnSlave, Server};
-use crate::connection::response::{HandlerResult, SuspendedRequest};
+use crate::connection::response::HandlerResult;
+use crate::connection::subscription_wait;
 use crate::handlers::admin::{
     cleaning, connections, consumers, groups, ha, messages, offsets, queues, replication, runtime, settings,
     stats, topics, unsupported, users,
 };
 use crate::handlers::{
-    clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, resend_dead_letter,
+    clients, consumer_offset, lock_queues, queue_offset, recall_message, resend_dead_letter,
     resolved_transactions, send_back, store_dead_letters, store_losses,
 };
 use crate::lite;
@@ -64,11 +65,7 @@ pub fn dispatch(
 
     let after_replication = |result: HandlerResult| result.defer_until(broker.metadata.ack_condition(broker));
     Ok(match caller.code {
-        RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
-            let mut pull = pull_message::prepare(broker, &decode(frame)?)?;
-            pull.hides_pop_retries = request.hides_pop_retries(&pull.queue.topic);
-            HandlerResult::Suspended(SuspendedRequest::Pull(pull))
-        }
+        RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => subscription_wait::pull(request)?,
 
         RequestCode::END_TRANSACTION => {
             let condition = blocking(|| broker.transactions.end(broker, &decode(frame)?))?;

@@ -392,6 +392,7 @@ impl Session for BrokerSession {
         self.broker.requesters.closed(self.peer.id);
         self.broker.callers.closed(self.peer.id);
         self.broker.relay.closed(self.peer.id);
+        self.broker.inquiries.closed(self.peer.id);
         self.pending.on_close();
         self.broker.clients.closed(self.peer.id, |group| self.broker.notifies_consumers(group));
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use access::{Meter, Rate};
 use archive::pack::Records;
-use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::heartbeat::{MessageModel, SubscriptionData};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
@@ -95,11 +95,8 @@ pub struct Allowed {
 }
 
 /// Checks a pull and stores the offset it commits.
-pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, ResponseError> {
-    if !broker.role.is_master()
-        && !broker.live.load().slave_read
-        && matches!(broker.role.current(), Role::Slave(_))
-    {
+pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> Result<Pull, ResponseError> {
+    if is_master_only(broker) {
         return Err(ResponseError::master_only());
     }
     let group_name = &*request.consumer_group;
@@ -110,7 +107,7 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
 
     let group = find_consumer_group(broker, group_name, &request.topic)?;
     let queue = find_queue(broker, request)?;
-    let selector = find_selector(broker, request, group.consume_broadcast_enable)?;
+    let selector = find_selector(broker, connection, request, group.consume_broadcast_enable)?;
 
     if request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0 {
         broker.commit_offset(group_name, &request.topic, request.queue_id, request.commit_offset)?;
@@ -138,6 +135,13 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Respo
         max_messages: (request.max_msg_nums.max(1) as usize).min(broker.config.max_pull_messages),
         max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_RESPONSE_BYTES),
     })
+}
+
+/// Returns whether this broker is a slave that leaves all pulls to its master.
+pub fn is_master_only(broker: &Broker) -> bool {
+    !broker.role.is_master()
+        && !broker.live.load().slave_read
+        && matches!(broker.role.current(), Role::Slave(_))
 }
 
 /// Rejects a pull if `brokerPermission` forbids reads. The remark is Java's.
@@ -168,6 +172,7 @@ fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, 
 
 fn find_selector(
     broker: &Broker,
+    connection: u64,
     request: &PullMessage<'_>,
     broadcast_allowed: bool,
 ) -> Result<Selector, ResponseError> {
@@ -177,7 +182,27 @@ fn find_selector(
     }
 
     let group = &*request.consumer_group;
-    let topic = &*request.topic;
+    let (subscription, is_broadcasting) = match registered_subscription(broker, request) {
+        Ok(subscription) => (
+            subscription,
+            !broadcast_allowed && broker.clients.message_model(group) == Some(MessageModel::Broadcasting),
+        ),
+        Err(error) => reported_subscription(broker, connection, request).ok_or(error)?,
+    };
+    if is_broadcasting && !broadcast_allowed {
+        let remark = format!("the consumer group[{group}] can not consume by broadcast way");
+        return Err(ResponseError::no_permission(remark));
+    }
+
+    selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
+}
+
+/// Returns the subscription from the group's heartbeats, unless it is older than the pull's.
+fn registered_subscription(
+    broker: &Broker,
+    request: &PullMessage<'_>,
+) -> Result<SubscriptionData, ResponseError> {
+    let group = &*request.consumer_group;
     let missing = |what: &str| {
         ResponseError::new(
             ResponseCode::SUBSCRIPTION_NOT_EXIST,
@@ -185,12 +210,8 @@ fn find_selector(
         )
     };
 
-    let subscription = broker.clients.subscription(group, topic).ok_or_else(|| missing("group info"))?;
-    if !broadcast_allowed && broker.clients.message_model(group) == Some(MessageModel::Broadcasting) {
-        let remark = format!("the consumer group[{group}] can not consume by broadcast way");
-        return Err(ResponseError::no_permission(remark));
-    }
-
+    let subscription =
+        broker.clients.subscription(group, &request.topic).ok_or_else(|| missing("group info"))?;
     let subscription = subscription.ok_or_else(|| missing("subscription"))?;
     if subscription.sub_version < request.sub_version {
         return Err(ResponseError::new(
@@ -198,8 +219,22 @@ fn find_selector(
             "the consumer's subscription not latest",
         ));
     }
+    Ok(subscription)
+}
 
-    selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
+/// Returns the subscription that the consumer reported on request, unless it is older than the pull's, and whether the
+/// consumer broadcasts.
+#[cold]
+fn reported_subscription(
+    broker: &Broker,
+    connection: u64,
+    request: &PullMessage<'_>,
+) -> Option<(SubscriptionData, bool)> {
+    let inquiry = broker.inquiries.latest(connection, &request.consumer_group)?;
+    let report = inquiry.report()?;
+    let is_current =
+        |one: &&SubscriptionData| one.topic == request.topic && one.sub_version >= request.sub_version;
+    Some((report.subscriptions.iter().find(is_current)?.clone(), report.is_broadcasting))
 }
 
 /// Tries to serve a pull, and encodes the response into `out` unless the pull is to be suspended.

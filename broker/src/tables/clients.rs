@@ -231,6 +231,11 @@ impl Clients {
         ids
     }
 
+    /// Returns the id of a group's consumer on a connection.
+    pub fn client_id_on(&self, connection: u64, group: &str) -> Option<String> {
+        Some(self.inner.lock().consumers.get(group)?.members.get(&connection)?.client_id.clone())
+    }
+
     /// Returns a group's subscription to a topic: `None` if no member is connected, `Some(None)` if the group does not
     /// subscribe to the topic.
     pub fn subscription(&self, group: &str, topic: &str) -> Option<Option<SubscriptionData>> {

@@ -234,3 +234,86 @@ async fn consumer_skips_nothing_of_a_recreated_topic() {
     let moved = broker.connect().await.pull("T", "12", "*", "0").await;
     assert_eq!((moved.code, moved.field("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, "0"));
 }
+
+/// Returns the fields of a push consumer's pull, which names only the version of its subscription.
+fn by_version<'a>(offset: &'a str, version: &'a str) -> Vec<(&'a str, &'a str)> {
+    with(with(pull_fields("T", offset, "", "600000"), "sysFlag", "2"), "subVersion", version)
+}
+
+fn subscription(kind: &str, expression: &str, version: i64) -> serde_json::Value {
+    serde_json::json!([{ "topic": "T", "expressionType": kind, "subString": expression, "subVersion": version }])
+}
+
+/// Waits for the broker's request for running info, responds, and returns the client id in the request.
+async fn report(wire: &mut Wire, subscriptions: serde_json::Value) -> String {
+    let fields = wire.request(RequestCode::GET_CONSUMER_RUNNING_INFO).await;
+    let info = serde_json::json!({ "subscriptionSet": subscriptions });
+    wire.reply(ResponseCode::SUCCESS, info.to_string().as_bytes()).await;
+    fields.into_iter().find(|(key, _)| key == "clientId").unwrap().1
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pull_with_a_newer_subscription_than_the_heartbeat_uses_the_newer_filter() {
+    let (_dir, _broker, mut wire) = started(4).await;
+    let consumer =
+        serde_json::json!({ "groupName": "G", "subscriptionDataSet": subscription("TAG", "even", 1) });
+    let heartbeat = serde_json::json!({ "clientID": "c", "consumerDataSet": [consumer] });
+    wire.call(RequestCode::HEART_BEAT, &[], heartbeat.to_string().as_bytes()).await;
+
+    wire.send(RequestCode::PULL_MESSAGE, &by_version("0", "2"), b"").await;
+    assert_eq!(report(&mut wire, subscription("TAG", "odd", 2)).await, "c");
+    assert_eq!(wire.response().await.messages(), [(1, "1".to_owned()), (3, "3".to_owned())]);
+
+    // The consumer is asked only once.
+    let next = wire.call(RequestCode::PULL_MESSAGE, &by_version("2", "2"), b"").await;
+    assert_eq!(next.messages(), [(3, "3".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pulls_without_a_heartbeat_share_a_request_for_the_subscription() {
+    let (_dir, _broker, mut wire) = started(4).await;
+    let expression = "TAGS = 'odd'";
+    wire.queue(RequestCode::PULL_MESSAGE, &by_version("2", "1"), b"", false);
+    wire.queue(RequestCode::PULL_MESSAGE, &by_version("2", "1"), b"", false);
+    wire.send(RequestCode::PULL_MESSAGE, &by_version("0", "2"), b"").await;
+
+    report(&mut wire, subscription("SQL92", expression, 1)).await;
+    // The response predates the third pull's subscription, so the broker asks again.
+    let mut served = Vec::new();
+    let mut is_asked_again = false;
+    while served.len() < 2 || !is_asked_again {
+        match wire.next().await.unwrap() {
+            Incoming::Response(response) => served.push(response.messages()),
+            Incoming::Request(..) => is_asked_again = true,
+        }
+    }
+    assert_eq!(served, [[(3, "3".to_owned())], [(3, "3".to_owned())]]);
+
+    let info = serde_json::json!({ "subscriptionSet": subscription("TAG", "*", 2) });
+    wire.reply(ResponseCode::SUCCESS, info.to_string().as_bytes()).await;
+    assert_eq!(wire.response().await.messages().len(), 4);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pull_is_rejected_if_its_consumer_reports_no_usable_subscription() {
+    let (_dir, _broker, mut wire) = started(1).await;
+    let group = br#"{"groupName":"G","consumeBroadcastEnable":false}"#;
+    wire.call(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group).await;
+    let outdated = serde_json::json!({ "subscriptionSet": subscription("TAG", "*", 1) }).to_string();
+    let broadcasting = serde_json::json!({
+        "subscriptionSet": subscription("TAG", "*", 2),
+        "properties": { "messageModel": "BROADCASTING" },
+    });
+
+    for (code, body, expected) in [
+        (ResponseCode::REQUEST_CODE_NOT_SUPPORTED, "", ResponseCode::SUBSCRIPTION_NOT_EXIST),
+        (ResponseCode::SUCCESS, "[", ResponseCode::SUBSCRIPTION_NOT_EXIST),
+        (ResponseCode::SUCCESS, &outdated, ResponseCode::SUBSCRIPTION_NOT_EXIST),
+        (ResponseCode::SUCCESS, &broadcasting.to_string(), ResponseCode::NO_PERMISSION),
+    ] {
+        wire.send(RequestCode::PULL_MESSAGE, &by_version("0", "2"), b"").await;
+        wire.request(RequestCode::GET_CONSUMER_RUNNING_INFO).await;
+        wire.reply(code, body.as_bytes()).await;
+        assert_eq!(wire.response().await.code, expected, "{body}");
+    }
+}

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use protocol::codes::RequestCode;
+use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{FrameView, OwnedFrame};
 use protocol::requests::ForwardedFor;
 use remoting::{Client, ClientOptions, Reply, Response};
@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::long_polls::{self, EMPTY_RESPONSE_DELAY, Poll};
 use super::{ForwardAction, producers};
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
@@ -22,6 +23,9 @@ use crate::role::controller_mode::{ReplicaState, Route};
 const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 /// Timeout of a forwarded request. Clients time out earlier, even for suspended pulls.
 pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(90);
+/// Timeout of a forwarded lock request. Consumers wait 1 s, and then close the connection, which interrupts their pulls.
+/// After an error they keep their locks.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(900);
 /// Maximum size of a heartbeat that is cached for a later connection. After a larger one, the master has to wait for
 /// the next.
 const MAX_CACHED_HEARTBEAT_BYTES: usize = 64 << 10;
@@ -109,9 +113,12 @@ impl Upstream {
         let request = frame.view();
         let size = frame.size();
         let caller = Caller::of(&request);
+        let poll = Poll::of(&request);
+        let is_lock = caller.code == RequestCode::LOCK_BATCH_MQ && !long_polls::is_from_gantry(&request);
+        let timeout = if is_lock { LOCK_TIMEOUT } else { FORWARD_TIMEOUT };
         // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
         // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
-        let call = master.start_verbatim(caller.code, &request.header.ext, request.body, FORWARD_TIMEOUT);
+        let call = master.start_verbatim(caller.code, &request.header.ext, request.body, timeout);
 
         let mut replica_state = self.replica_state.clone();
         let sent_epoch = self.epoch;
@@ -119,16 +126,35 @@ impl Upstream {
             let _ = replica_state
                 .wait_for(|s| !matches!(s.route, Route::Forward { epoch, .. } if epoch == sent_epoch))
                 .await;
-            sleep(grace.saturating_sub(received_at.elapsed())).await;
+            // A pull can be repeated, so nothing is gained by waiting for it.
+            if !matches!(poll, Some(Poll::Pull { .. })) {
+                sleep(grace.saturating_sub(received_at.elapsed())).await;
+            }
         };
 
         self.bytes += size;
         self.calls.spawn(async move {
             let result = tokio::select! {
-                response = call => response.map(to_handler_result).map_err(ResponseError::unavailable),
+                response = call => response.map_err(ResponseError::unavailable),
                 () = replaced => Err(ResponseError::unavailable("the master was lost before it responded")),
             };
+
+            let is_unavailable = result
+                .as_ref()
+                .ok()
+                .is_none_or(|response| response.code == ResponseCode::SERVICE_NOT_AVAILABLE);
+            let result = match poll.filter(|_| is_unavailable) {
+                Some(poll) => Ok(delayed_empty_response(poll).await),
+                None => result.map(to_handler_result),
+            };
             (ForwardAction::Respond(caller, received_at, result), size)
+        });
+    }
+
+    /// Ends a long poll that could not be forwarded.
+    pub fn respond_empty(&mut self, poll: Poll, caller: Caller, received_at: Instant) {
+        self.calls.spawn(async move {
+            (ForwardAction::Respond(caller, received_at, Ok(delayed_empty_response(poll).await)), 0)
         });
     }
 
@@ -179,6 +205,11 @@ async fn connect(
         epoch: epoch as i64,
     };
     master.oneway(RequestCode::FORWARDED_FOR, &introduction, &[]).ok().map(|()| master)
+}
+
+async fn delayed_empty_response(poll: Poll) -> HandlerResult {
+    sleep(EMPTY_RESPONSE_DELAY).await;
+    HandlerResult::Ready(poll.empty_response())
 }
 
 fn to_handler_result(response: Response) -> HandlerResult {

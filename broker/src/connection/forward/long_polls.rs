@@ -1,0 +1,77 @@
+//! Empty responses for the long polls that a failover interrupts. Apache's consumers pause for 3 s after an error, but
+//! poll again at once after an empty response, and so reach the new master as soon as it is elected.
+
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::FrameView;
+use protocol::header::FLAG_ACCEPTS_PARTS;
+use protocol::requests::{
+    DecodeExt, PULL_SUSPEND, PopMessage, PopMessageReply, PullMessage, PullMessageReply,
+};
+use remoting::Reply;
+
+/// The delay of an empty response, which sets the rate at which a consumer polls.
+pub(super) const EMPTY_RESPONSE_DELAY: Duration = Duration::from_millis(100);
+/// How long a connection gets empty responses while there is no master. Errors follow, so that the outage shows.
+pub(super) const MAX_HIDDEN_OUTAGE: Duration = Duration::from_secs(10);
+
+/// A long poll of a consumer.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Poll {
+    Pull { offset: i64 },
+    Pop { invisible_ms: i64 },
+}
+
+/// Returns whether a request comes from one of Gantry's own clients. These retry at once, and need to see errors.
+pub(super) fn is_from_gantry(frame: &FrameView<'_>) -> bool {
+    frame.header.flag & FLAG_ACCEPTS_PARTS != 0
+}
+
+impl Poll {
+    /// Returns `None` for a request that must get an error instead of an empty response.
+    pub fn of(frame: &FrameView<'_>) -> Option<Poll> {
+        match frame.code() {
+            _ if is_from_gantry(frame) => None,
+            RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
+                let pull = PullMessage::decode(&frame.header.ext).ok()?;
+                (pull.sys_flag & PULL_SUSPEND != 0).then_some(Poll::Pull { offset: pull.queue_offset })
+            }
+            RequestCode::POP_MESSAGE => {
+                let pop = PopMessage::decode(&frame.header.ext).ok()?;
+                (pop.poll_time > 0).then_some(Poll::Pop { invisible_ms: pop.invisible_time })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns a response that leaves the consumer where it is.
+    pub fn empty_response(self) -> Reply {
+        let mut reply = Reply::default();
+        match self {
+            Poll::Pull { offset } => {
+                reply.code = ResponseCode::PULL_NOT_FOUND;
+                reply.set_ext(PullMessageReply {
+                    suggest_which_broker_id: 0,
+                    next_begin_offset: offset,
+                    min_offset: 0,
+                    max_offset: offset,
+                });
+            }
+            Poll::Pop { invisible_ms } => {
+                reply.code = ResponseCode::POLLING_TIMEOUT;
+                reply.set_ext(PopMessageReply {
+                    pop_time: crate::clock::now_ms(),
+                    invisible_time: invisible_ms,
+                    revive_qid: 0,
+                    rest_num: 0,
+                    start_offset_info: None,
+                    msg_offset_info: None,
+                    order_count_info: None,
+                });
+            }
+        }
+        reply.remark = Some("the master is changing".to_owned());
+        reply
+    }
+}

@@ -1,0 +1,94 @@
+//! Tests a push consumer that reaches a slave on a connection without a heartbeat, as it does after a failover.
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use serde_json::json;
+use testkit::wait::until;
+use tests::connection::Connection;
+use tests::group::{Group, Setup};
+
+#[test]
+fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
+    let group = Group::start(&Setup::default());
+    let master = group.wait_healthy();
+    let slaves = [group.next(master), group.next(group.next(master))];
+    let mut consumers = slaves.map(|slave| Connection::connect(&group.broker(slave).addr()).unwrap());
+    let topic = [
+        ("topic", "T"),
+        ("defaultTopic", "TBW102"),
+        ("readQueueNums", "1"),
+        ("writeQueueNums", "1"),
+        ("perm", "6"),
+        ("topicFilterType", "SINGLE_TAG"),
+        ("order", "false"),
+    ];
+    let subscription_group = br#"{"groupName":"G"}"#;
+    call(&mut consumers[0], RequestCode::UPDATE_AND_CREATE_TOPIC, &topic, b"");
+    call(&mut consumers[0], RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], subscription_group);
+
+    // The master asks for the subscription through the slave, and then suspends the pull.
+    for consumer in &mut consumers {
+        send_pull(consumer);
+        let request = consumer.serve_with(ResponseCode::SUCCESS, &running_info()).unwrap();
+        assert_eq!(request.code.0, RequestCode::GET_CONSUMER_RUNNING_INFO.0);
+    }
+
+    group.broker(master).suspend();
+    for consumer in &mut consumers {
+        let response = consumer.receive().unwrap().1;
+        assert_eq!(response.code, ResponseCode::PULL_NOT_FOUND, "{}", response.remark);
+        assert_eq!(response.number("nextBeginOffset"), 0);
+    }
+
+    // One of the slaves is now the master, and the other forwards to it.
+    let mut producer = Connection::connect(&group.broker(group.wait_for_successor(master)).addr()).unwrap();
+    let message = [
+        ("producerGroup", "P"),
+        ("topic", "T"),
+        ("defaultTopic", "TBW102"),
+        ("defaultTopicQueueNums", "1"),
+        ("queueId", "0"),
+        ("sysFlag", "0"),
+        ("bornTimestamp", "1"),
+        ("flag", "0"),
+    ];
+    until("a send to succeed", || {
+        producer.call(RequestCode::SEND_MESSAGE, &Fields(&message), b"m").unwrap().code
+            == ResponseCode::SUCCESS
+    });
+    for consumer in &mut consumers {
+        send_pull(consumer);
+        consumer.serve_with(ResponseCode::SUCCESS, &running_info()).unwrap();
+        let response = consumer.receive().unwrap().1;
+        assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
+    }
+    group.broker(master).resume();
+}
+
+fn running_info() -> Vec<u8> {
+    json!({ "subscriptionSet": [{ "topic": "T", "subString": "*", "subVersion": 1 }] })
+        .to_string()
+        .into_bytes()
+}
+
+/// Sends a long poll without a subscription.
+fn send_pull(consumer: &mut Connection) {
+    let fields = [
+        ("consumerGroup", "G"),
+        ("topic", "T"),
+        ("queueId", "0"),
+        ("queueOffset", "0"),
+        ("maxMsgNums", "32"),
+        ("sysFlag", "2"),
+        ("commitOffset", "0"),
+        ("suspendTimeoutMillis", "600000"),
+        ("subVersion", "1"),
+    ];
+    consumer.send(RequestCode::PULL_MESSAGE, &Fields(&fields), b"").unwrap();
+}
+
+fn call(connection: &mut Connection, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
+    until(&format!("{code:?} to succeed"), || {
+        connection.call(code, &Fields(fields), body).unwrap().code == ResponseCode::SUCCESS
+    });
+}
