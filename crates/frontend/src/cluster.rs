@@ -1,15 +1,19 @@
 //! A frontend's view of the cluster: tracks the masters and retries calls to them across a failover.
 //!
 //! - `server`: the connections to one address; `cache`: cached responses; `metadata`: topics and groups
+//! - `liveness`: when a master counts as silent or lost
 
 pub mod cache;
+mod liveness;
 pub mod metadata;
 pub mod server;
+#[cfg(test)]
+mod tests_with_servers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -23,11 +27,12 @@ use protocol::json::JsonBody;
 use protocol::requests::NoFields;
 use remoting::{ClientOptions, Response};
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::error::{Code, ResponseError, Result, success};
 use cache::{Cache, CacheConfig};
+use liveness::CHECK_INTERVAL;
 use metadata::{BrokerSettings, Topic};
 use server::{Failure, Request, Server};
 
@@ -36,6 +41,8 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Intervals for polling the name servers for masters: normally, and while calls fail.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long the fast polls last while a master is silent. An election takes seconds, but not every group has one.
+const MAX_FAST_POLL_TIME: Duration = Duration::from_secs(30);
 /// How long to wait for a server before also querying the next one.
 pub const HEDGE_DELAY: Duration = Duration::from_millis(300);
 /// How long a broker group is retained after the name servers stop listing it.
@@ -44,6 +51,8 @@ const MASTER_RETENTION: Duration = Duration::from_secs(600);
 pub struct Cluster {
     options: ClientOptions,
     name_servers: Vec<Server>,
+    /// The name server that responded last. It is asked first, so that a lost one delays only one query.
+    preferred_name_server: AtomicUsize,
     /// By broker name. A group without a master keeps its last one, which may return or forward requests.
     masters: RwLock<BTreeMap<String, Master>>,
     /// Notifies when a master changes. True once a name server has returned its broker list.
@@ -64,6 +73,7 @@ impl Cluster {
     pub fn new(name_servers: &[String], caching: CacheConfig, options: ClientOptions) -> Cluster {
         Cluster {
             name_servers: name_servers.iter().map(|addr| Server::new(addr, &options)).collect(),
+            preferred_name_server: AtomicUsize::new(0),
             options,
             masters: RwLock::default(),
             changes: watch::Sender::new(false),
@@ -135,6 +145,36 @@ impl Cluster {
 
     /// Keeps the masters up to date.
     pub async fn watch(self: Arc<Self>) {
+        tokio::join!(self.poll_name_servers(), self.check_masters());
+    }
+
+    /// Runs one check at a time for each master.
+    async fn check_masters(&self) {
+        let mut ticks = interval(CHECK_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut checks = FuturesUnordered::new();
+        let mut running = HashSet::new();
+
+        loop {
+            tokio::select! {
+                Some(addr) = checks.next() => {
+                    running.remove::<String>(&addr);
+                }
+                _ = ticks.tick() => {
+                    for (_, server) in self.masters() {
+                        if running.insert(server.addr.clone()) {
+                            checks.push(async move {
+                                server.check(|| self.call_failed.notify_one()).await;
+                                server.addr.clone()
+                            });
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    async fn poll_name_servers(&self) {
         let mut is_failing = false;
         loop {
             // The others are first contacted when the first one fails.
@@ -152,12 +192,27 @@ impl Cluster {
             is_failing = response.is_err();
             if let Ok(ClusterInfo { broker_addr_table, .. }) = response {
                 broker_addr_table.values().for_each(|group| self.on_listed(group));
+                for (name, server) in self.masters() {
+                    let listed =
+                        broker_addr_table.get(&name).and_then(|group| group.broker_addrs.get(&MASTER_ID));
+                    server.set_listed(listed == Some(&server.addr));
+                }
                 self.masters.write().retain(|_, master| master.last_listed.elapsed() < MASTER_RETENTION);
                 self.changes.send_if_modified(|is_listed| !std::mem::replace(is_listed, true));
             }
             sleep(FAST_POLL_INTERVAL).await;
-            let _ = timeout(POLL_INTERVAL - FAST_POLL_INTERVAL, self.call_failed.notified()).await;
+            if !self.expects_election() {
+                let _ = timeout(POLL_INTERVAL - FAST_POLL_INTERVAL, self.call_failed.notified()).await;
+            }
         }
+    }
+
+    fn expects_election(&self) -> bool {
+        let masters = self.masters.read();
+        masters
+            .values()
+            .filter_map(|master| master.server.silent_since())
+            .any(|at| at.elapsed() < MAX_FAST_POLL_TIME)
     }
 
     fn on_listed(&self, group: &BrokerData) {
@@ -182,10 +237,13 @@ impl Cluster {
 
     async fn query_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T> {
         let deadline = Instant::now() + CALL_TIMEOUT;
-        let attempts = self
-            .name_servers
-            .iter()
-            .map(|server| async move { success(server.call(request, deadline).await?) });
+        let count = self.name_servers.len();
+        let first = self.preferred_name_server.load(Relaxed);
+        let attempts = (first..first + count).map(|turn| async move {
+            let response = success(self.name_servers[turn % count].call(request, deadline).await?)?;
+            self.preferred_name_server.store(turn % count, Relaxed);
+            Ok(response)
+        });
         T::decode(&first_success(attempts.collect()).await?.body).map_err(ResponseError::internal)
     }
 }

@@ -13,6 +13,7 @@ use protocol::frame::{self, CommandHead, MAX_FRAME};
 use protocol::header::{FLAG_ACCEPTS_PARTS, FLAG_PART, Serialization};
 use protocol::requests::EncodeExt;
 use protocol::signature::{self, Signer};
+use rustix::net::sockopt::set_socket_linger;
 use tls::{Connector, Kind, Socket};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::JoinSet;
@@ -109,6 +110,7 @@ struct Inner {
     state: Mutex<State>,
     queued: Notify,
     closed: Notify,
+    aborted: Notify,
     kind: Kind,
     outdated: watch::Sender<bool>,
 }
@@ -136,6 +138,7 @@ impl Client {
             state: Mutex::default(),
             queued: Notify::new(),
             closed: Notify::new(),
+            aborted: Notify::new(),
             kind: stream.kind(),
             outdated: watch::Sender::new(false),
         });
@@ -172,6 +175,12 @@ impl Client {
     /// Returns whether the connection is lost. The caller must then reconnect.
     pub fn is_lost(&self) -> bool {
         self.inner.state.lock().lost
+    }
+
+    /// Resets the connection and fails its calls. Requests that have not left this host are discarded, so they cannot
+    /// overtake their retries once the server is reachable again.
+    pub fn abort(&self) {
+        self.inner.aborted.notify_one();
     }
 
     /// Resolves when the connection is lost. Cancel safe.
@@ -401,6 +410,9 @@ async fn drive(mut stream: Socket, server: Endpoint, inner: Arc<Inner>) {
         biased;
         _ = exchange(&mut stream, &inner) => {}
         () = watch_tls => {}
+        () = inner.aborted.notified() => {
+            let _ = set_socket_linger(stream.tcp(), Some(Duration::ZERO));
+        }
     }
     inner.mark_lost();
 }

@@ -1,6 +1,8 @@
 //! Connections to one broker or name server, and classification of request failures.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -11,8 +13,9 @@ use protocol::requests::{EncodeExt, Fields};
 use protocol::signature::CHARGED_TO;
 use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::liveness::{CHECK_INTERVAL, Liveness, MAX_SILENCE};
 use crate::budget::Budget;
 use crate::error::{Code, ResponseError, Result};
 
@@ -104,7 +107,9 @@ pub struct Server {
     pops: Mutex<Vec<Arc<LazyConnection>>>,
     avoided_until: Mutex<Option<Instant>>,
     degraded_at: Mutex<Option<Instant>>,
-    retired: watch::Sender<bool>,
+    liveness: watch::Sender<Liveness>,
+    /// Whether any response has arrived since the last check.
+    has_responded: AtomicBool,
 }
 
 /// A connection that is opened on demand, by one caller at a time.
@@ -113,6 +118,8 @@ struct LazyConnection {
     /// Java reads codes above 32,767 only in JSON headers.
     serialization: Serialization,
     open: Mutex<Option<Client>>,
+    /// The queue of calls that wait for the connection.
+    held: tokio::sync::Mutex<()>,
     failed: tokio::sync::Mutex<Option<(Instant, Failure)>>,
 }
 
@@ -138,18 +145,15 @@ impl Server {
             pops: Mutex::default(),
             avoided_until: Mutex::default(),
             degraded_at: Mutex::default(),
-            retired: watch::Sender::new(false),
+            liveness: watch::Sender::default(),
+            has_responded: AtomicBool::new(false),
         }
     }
 
     /// Sends a request and returns the response. A retryable error response becomes a failure.
     pub async fn call(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
-        let (started, mut retired) = (Instant::now(), self.retired.subscribe());
-        let response = tokio::select! {
-            biased;
-            response = self.exchange(request, deadline) => response,
-            _ = retired.wait_for(|retired| *retired) => Err(Failure::NoResponse(format!("{} is no longer the master", self.addr))),
-        };
+        let started = Instant::now();
+        let response = self.call_unless_lost(request, deadline).await;
         // The duration of a long poll does not indicate a slow server.
         let cost = || if is_long_poll(request.code) { Duration::ZERO } else { started.elapsed() };
         response.inspect_err(|_| {
@@ -159,7 +163,41 @@ impl Server {
     }
 
     pub fn is_avoided(&self) -> bool {
-        self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
+        self.silent_since().is_some() || self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Returns when the server was found to be silent, if it still is.
+    pub(super) fn silent_since(&self) -> Option<Instant> {
+        self.liveness.borrow().silent_since
+    }
+
+    /// Records whether the name servers list this server as a master.
+    pub(super) fn set_listed(&self, is_listed: bool) {
+        self.update(|liveness| liveness.is_unlisted = !is_listed);
+    }
+
+    /// Sends a request unless a response has arrived since the last check, and marks the server as silent while it
+    /// waits for too long.
+    pub(super) async fn check(&self, on_silent: impl Fn()) {
+        if self.has_responded.swap(false, Relaxed) {
+            return;
+        }
+
+        // Any response will do, also an error. This request is cheap, and no broker forwards it.
+        let fields = Fields(&[("topic", "TBW102"), ("queueId", "0")]);
+        let request = Request::new(RequestCode::GET_MIN_OFFSET, &fields);
+        let deadline = Instant::now() + super::CALL_TIMEOUT;
+        let mut exchange = std::pin::pin!(async {
+            let client = self.reconnect(&self.others).await?;
+            self.exchange(&self.others, client, request, deadline).await
+        });
+
+        while timeout(MAX_SILENCE - CHECK_INTERVAL, &mut exchange).await.is_err() {
+            if !self.has_responded.swap(false, Relaxed) {
+                self.update(|liveness| _ = liveness.silent_since.get_or_insert_with(Instant::now));
+                on_silent();
+            }
+        }
     }
 
     /// Returns whether the server has recently failed to flush or to replicate a write.
@@ -167,10 +205,12 @@ impl Server {
         self.degraded_at.lock().is_some_and(|at| at.elapsed() < AVOID_TIME.1)
     }
 
-    /// Fails the pending calls after a grace period. Called when another member has become the master.
+    /// Fails the pending calls, after a grace period unless the server is silent. Called when another member has become
+    /// the master.
     pub async fn retire(self: Arc<Self>) {
+        self.set_listed(false);
         sleep(RESPONSE_GRACE_PERIOD).await;
-        self.retired.send_replace(true);
+        self.update(|liveness| liveness.is_retired = true);
     }
 
     /// Opens a dedicated connection for the caller.
@@ -178,15 +218,75 @@ impl Server {
         Ok(Client::connect(&self.addr, ClientOptions { serialization, ..self.options.clone() }).await?)
     }
 
-    async fn exchange(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
+    fn update(&self, change: impl FnOnce(&mut Liveness)) {
+        let mut is_newly_lost = false;
+        self.liveness.send_if_modified(|liveness| {
+            let before = *liveness;
+            change(liveness);
+            is_newly_lost = liveness.is_lost() && !before.is_lost();
+            *liveness != before
+        });
+
+        if is_newly_lost {
+            let pops = self.pops.lock();
+            let connections = pops.iter().chain([&self.sends, &self.mqtt_writes, &self.others]);
+            connections
+                .filter_map(|connection| connection.open.lock().take())
+                .for_each(|client| client.abort());
+        }
+    }
+
+    async fn call_unless_lost(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
+        let mut liveness = self.liveness.subscribe();
         let connection = self.connection(request.code);
-        let client = match connection.open() {
+        let is_usable = liveness.borrow().is_usable();
+        let client = match connection.open().filter(|_| is_usable) {
             Some(client) => client,
             // Boxed, or every waiting call would be as large as a TLS handshake.
-            None => Box::pin(timeout_at(deadline, self.reconnect(&connection)))
-                .await
-                .map_err(|_| Failure::Unavailable(format!("connect to {}: timed out", self.addr)))??,
+            None => Box::pin(self.wait_for_connection(&connection, deadline)).await?,
         };
+
+        tokio::select! {
+            biased;
+            response = self.exchange(&connection, client, request, deadline) => response,
+            _ = liveness.wait_for(Liveness::is_lost) => Err(Failure::NoResponse(self.no_longer_master())),
+        }
+    }
+
+    /// Waits while the server is silent, and connects. A request that is held here can safely go to the next master.
+    async fn wait_for_connection(
+        &self,
+        connection: &LazyConnection,
+        deadline: Instant,
+    ) -> Result<Client, Failure> {
+        let mut liveness = self.liveness.subscribe();
+        let connect = async {
+            // This lock is fair, so requests keep their order.
+            let _turn = connection.held.lock().await;
+            let _ = self.liveness.subscribe().wait_for(Liveness::is_usable).await;
+            self.reconnect(connection).await
+        };
+
+        tokio::select! {
+            biased;
+            _ = liveness.wait_for(Liveness::is_lost) => Err(Failure::Unavailable(self.no_longer_master())),
+            connected = timeout_at(deadline, connect) => {
+                connected.map_err(|_| Failure::Unavailable(format!("connect to {}: timed out", self.addr)))?
+            }
+        }
+    }
+
+    fn no_longer_master(&self) -> String {
+        format!("{} is no longer the master", self.addr)
+    }
+
+    async fn exchange(
+        &self,
+        connection: &LazyConnection,
+        client: Client,
+        request: Request<'_>,
+        deadline: Instant,
+    ) -> Result<Response, Failure> {
         let call_timeout = deadline - Instant::now();
         let pending = client.start_call(request.code, &request, request.body, call_timeout);
         let response = pending.await.inspect_err(|error| {
@@ -198,6 +298,11 @@ impl Server {
                 connection.open.lock().take();
             }
         })?;
+        if !self.has_responded.load(Relaxed) {
+            self.has_responded.store(true, Relaxed);
+            self.update(|liveness| liveness.silent_since = None);
+        }
+
         let remark = response.remark.as_deref().unwrap_or("");
         let is_temporary = match response.code {
             ResponseCode::SERVICE_NOT_AVAILABLE => true,
