@@ -453,6 +453,11 @@ impl Connection {
         }
         let mut tokens = Vec::new();
         self.mailbox.take(&mut self.out, &mut tokens);
+        if self.mailbox.is_draining() && self.stopping.is_none() {
+            self.begin_stop();
+            // The next turn of the loop tells the session.
+            self.mailbox.wake();
+        }
         for token in tokens {
             session.on_token(token, &mut self.out);
             if self.out.len() >= self.shared.limits.max_unanswered_bytes {

@@ -24,6 +24,7 @@ pub struct Mailbox {
     notify: Notify,
     has_items: AtomicBool,
     closing: AtomicBool,
+    draining: AtomicBool,
     evicted: AtomicBool,
     /// `None` for a mailbox that belongs to no server's connection.
     account: Option<Account>,
@@ -91,6 +92,17 @@ impl Mailbox {
         self.wake();
     }
 
+    /// Ends the connection as a shutdown does: pending responses are sent first, and a peer that follows `GO_AWAY`
+    /// repeats its later requests on a new connection.
+    pub fn drain(&self) {
+        self.draining.store(true, Ordering::Relaxed);
+        self.wake();
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.draining.load(Ordering::Relaxed)
+    }
+
     /// Closes the connection without waiting for the peer to read. Returns false if it was already evicted.
     pub(crate) fn evict(&self) -> bool {
         let is_first = !self.evicted.swap(true, Ordering::Relaxed);
@@ -127,7 +139,7 @@ impl Mailbox {
         *self.inner.lock() = Inner::default();
     }
 
-    fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.has_items.store(true, Ordering::Release);
         self.notify.notify_one();
     }
@@ -149,7 +161,8 @@ impl Mailbox {
 
     /// Drains the mailbox: appends frames to `out` and tokens to `tokens`. Called by the task that runs the connection.
     pub fn take(&self, out: &mut Vec<u8>, tokens: &mut Vec<u64>) {
-        self.has_items.store(false, Ordering::Release);
+        // A swap, so that the flags that were set before a wake-up are visible afterwards.
+        self.has_items.swap(false, Ordering::AcqRel);
         let mut inner = self.inner.lock();
         if !inner.frames.is_empty() {
             // The mailbox keeps no capacity, because no budget would cover it.

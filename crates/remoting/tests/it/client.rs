@@ -181,3 +181,23 @@ async fn request_during_shutdown_gets_go_away_and_earlier_ones_complete() {
     assert_eq!(server.observed.frames.load(SeqCst), 2, "the late one was served");
     server.stopped().await;
 }
+
+#[tokio::test]
+async fn drained_connection_ends_as_in_a_shutdown_while_the_server_keeps_serving() {
+    let server = Server::start(Limits::default()).await;
+    let connect = async || Client::connect(&server.addr.to_string(), ClientOptions::default()).await.unwrap();
+    let client = connect().await;
+    let start = |code, body: &[u8]| client.start_call(RequestCode(code), &NoFields, body, DEADLINE);
+    let held = start(HOLD, &3u32.to_be_bytes());
+    let suspended = start(FOLLOW, b"");
+    until("both are held", || server.observed.frames.load(SeqCst) == 2).await;
+
+    server.observed.mailboxes.lock()[0].drain();
+    suspended.await.unwrap();
+    server.observed.mailboxes.lock()[0].token(0);
+    assert_eq!(held.await.unwrap().body[..], [7; 3]);
+    until("the connection ends", || client.is_lost()).await;
+
+    let echo = connect().await.start_call(RequestCode(ECHO), &NoFields, b"new", DEADLINE).await;
+    assert_eq!(echo.unwrap().body[..], *b"new");
+}
