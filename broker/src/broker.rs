@@ -23,6 +23,7 @@ use tracing::info;
 
 use crate::archive::work::ArchiveWork;
 use crate::clock::now_ms;
+use crate::connection::accepted::Accepted;
 use crate::connection::client_calls::Relay;
 use crate::connection::identities::Callers;
 use crate::lifecycle::features::{self, RecordedFeatures};
@@ -70,6 +71,8 @@ pub struct Broker {
     pub access: Arc<Access>,
     /// Identities established by earlier signed requests.
     pub callers: Callers,
+    /// The open connections.
+    pub accepted: Accepted,
     /// Users created through admin requests.
     pub users: Users,
     /// Messages scheduled with a delay level.
@@ -170,6 +173,7 @@ impl Broker {
             users,
             access,
             callers: Callers::default(),
+            accepted: Accepted::default(),
             tls: Tls::default(),
             delays: Delays::new(deliveries.clone()),
             timers: Timers::new(deliveries),

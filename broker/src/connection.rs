@@ -1,5 +1,6 @@
 //! Client connections: reading requests, authorizing and routing them, and sending the responses.
 
+pub mod accepted;
 mod archive_wait;
 pub mod auth;
 pub mod caller;
@@ -10,6 +11,7 @@ pub(crate) mod forward;
 pub mod identities;
 pub mod ownership;
 pub mod pending;
+pub mod redirected;
 pub mod requests;
 pub mod response;
 pub mod revocation;

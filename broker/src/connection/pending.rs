@@ -638,6 +638,11 @@ impl PendingResponses {
         !self.deferred.is_empty()
     }
 
+    /// Returns whether any request is suspended.
+    pub fn has_suspended(&self) -> bool {
+        !self.suspended.is_empty()
+    }
+
     /// Releases counters and wake handles when the connection closes.
     pub fn on_close(&mut self) {
         self.broker.waiting_for_slaves.fetch_sub(self.waiting_for_slaves, Ordering::Relaxed);

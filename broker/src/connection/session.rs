@@ -20,6 +20,7 @@ use crate::connection::caller::{Caller, is_reply, is_send};
 use crate::connection::error::append_error;
 use crate::connection::forward::{ForwardAction, Forwarder};
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
+use crate::connection::redirected::{self, END_IF_QUIET_TOKEN};
 use crate::connection::router;
 use crate::connection::tenant;
 use crate::connection::throttle::{self, Throttle};
@@ -71,10 +72,13 @@ pub struct BrokerSession {
     forwarder: Option<Box<Forwarder>>,
     /// Client version in the last send.
     producer_version: i32,
+    /// Whether a frame has arrived since the last [`END_IF_QUIET_TOKEN`].
+    was_used: bool,
 }
 
 impl BrokerSession {
     fn new(broker: Arc<Broker>, peer: Peer) -> BrokerSession {
+        broker.accepted.opened(&peer, redirected::now_s());
         BrokerSession {
             pending: PendingResponses::new(broker.clone(), peer.clone()),
             forwarder: Forwarder::new(&broker, &peer),
@@ -89,6 +93,7 @@ impl BrokerSession {
             last_topic: LastTopic::default(),
             stored: Vec::new(),
             producer_version: 0,
+            was_used: true,
         }
     }
 
@@ -224,6 +229,16 @@ impl BrokerSession {
         self.pending.respond(Caller::of(frame), received_at, result, out);
     }
 
+    #[cold]
+    fn end_if_quiet(&mut self) {
+        let was_used = std::mem::take(&mut self.was_used);
+        let is_waiting = self.has_pending_responses() || self.pending.has_suspended() || !self.may_read();
+        // Members forward to a pod's own address, which is never redirected.
+        if !was_used && !is_waiting && !self.is_peer_forwarding() {
+            self.peer.mailbox.drain();
+        }
+    }
+
     fn is_peer_forwarding(&self) -> bool {
         self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding())
     }
@@ -334,6 +349,7 @@ impl Session for BrokerSession {
     }
 
     fn on_read_end(&mut self, out: &mut Vec<u8>) {
+        self.was_used = true;
         self.throttle.read_at = None;
         self.commit(out);
         self.pending.save_consumer_acks(out);
@@ -343,7 +359,7 @@ impl Session for BrokerSession {
     }
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        self.pending.on_token(token, out);
+        if token == END_IF_QUIET_TOKEN { self.end_if_quiet() } else { self.pending.on_token(token, out) }
     }
 
     async fn progress(&mut self) {
@@ -389,6 +405,7 @@ impl Session for BrokerSession {
     }
 
     fn on_close(&mut self) {
+        self.broker.accepted.closed(self.peer.id);
         self.broker.requesters.closed(self.peer.id);
         self.broker.callers.closed(self.peer.id);
         self.broker.relay.closed(self.peer.id);

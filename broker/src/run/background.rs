@@ -28,6 +28,7 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
     background.spawn("topic-restores", crate::archive::topic::run(broker.clone()));
     background.spawn("password-resealing", crate::connection::auth::reseal_on_key_change(broker.clone()));
     background.spawn("revocation", crate::connection::revocation::run(broker.clone()));
+    background.spawn("redirected-connections", crate::connection::redirected::run(broker.clone()));
     background.spawn("client-scan", watch_clients(broker.clone()));
     let b = broker.clone();
     background.spawn("lite-expiry", async move { crate::lite::expiry::run(&b.lite_context()).await });

@@ -214,6 +214,30 @@ impl Clients {
         }
     }
 
+    /// Returns the connections that must stay open for every client to remain in its groups. Of a client that has
+    /// several, one is left out, and `turn` selects which.
+    pub fn needed_connections(&self, turn: usize) -> HashSet<u64> {
+        let inner = self.inner.lock();
+        let groups = inner.consumers.values().map(|group| &group.members).chain(inner.producers.values());
+
+        let mut needed = HashSet::new();
+        for members in groups {
+            let mut by_client: HashMap<&str, Vec<u64>> = HashMap::new();
+            for (connection, member) in members {
+                by_client.entry(&member.client_id).or_default().push(*connection);
+            }
+
+            for mut connections in by_client.into_values() {
+                if connections.len() > 1 {
+                    connections.sort_unstable();
+                    connections.remove(turn % connections.len());
+                }
+                needed.extend(connections);
+            }
+        }
+        needed
+    }
+
     /// Returns whether a client is in a consumer group, directly or through a proxy.
     pub fn has_consumer(&self, group: &str, client: &str) -> bool {
         self.with_all(|all| all.iter().any(|table| table.member(group, client).is_some()))

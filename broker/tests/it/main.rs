@@ -19,6 +19,7 @@ mod membership;
 mod ownership;
 mod pop;
 mod pulls;
+mod redirects;
 mod replicas;
 mod resets;
 mod restores;

@@ -1,6 +1,7 @@
 //! The settings that can be changed at run time, as typed values. Defaults, ranges and descriptions are in
 //! [`settings::broker::live`].
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use daemon::addresses::Host;
@@ -36,6 +37,7 @@ pub enum FlushMode {
 
 const HOST: &str = "an IP address or a host name, without a port; to advertise another port, set listeners";
 const ADDRESSES: &str = "host:port, several separated by ;";
+const PERIODS: &str = "SINCE-UNTIL in Unix seconds, several separated by commas";
 const LISTENERS: &str = "name=host:port, at most 8 of them separated by commas, each name a small letter and at most 11 more \
                  small letters and digits";
 
@@ -87,6 +89,9 @@ config_struct! {
         pub listeners: ListenerAddresses =
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,
+        pub past_redirects: Vec<RangeInclusive<u64>> = key::pastRedirects.parsed(PERIODS, read_periods, |periods| {
+            Vec::from_iter(periods.iter().map(|period| format!("{}-{}", period.start(), period.end()))).join(",")
+        }),
         pub controllers: Vec<String> = key::controllerAddr.list(ADDRESSES, read_addresses),
         pub archive: ArchiveSettings = ArchiveSettings::FIELDS,
         /// Needs a restart. It is here because it changes the meaning of the other fields.
@@ -150,6 +155,14 @@ impl LiveSettings {
 fn read_addresses(text: &str) -> Option<Vec<String>> {
     let addresses = text.split([';', ',']).map(str::trim).filter(|address| !address.is_empty());
     addresses.map(|address| is_address(address).then(|| address.to_owned())).collect()
+}
+
+fn read_periods(text: &str) -> Option<Vec<RangeInclusive<u64>>> {
+    let read = |period: &str| {
+        let (since, until) = period.split_once('-')?;
+        Some(since.parse().ok()?..=until.parse().ok()?)
+    };
+    text.split(',').map(str::trim).filter(|period| !period.is_empty()).map(read).collect()
 }
 
 /// Returns whether a text has the form `host:port`.
