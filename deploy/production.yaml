@@ -1,5 +1,6 @@
 # Three groups of three brokers with automatic failover, on a dedicated storage class. An acknowledged message is on at least
-# two disks, and no two members of a group share a node. Non-urgent restarts wait for the window on Saturday at 02:00.
+# two disks, and no two members of a group share a zone. Non-urgent restarts wait for the window on Saturday at 02:00.
+# It needs nodes in three zones. With fewer, remove zoneSpread and minZones, or pods stay Pending.
 #
 # Clients need TLS, with ca.crt of the ConfigMap orders-client, and a user (docs/deploy/access-control.md). Create the super user first:
 #
@@ -16,12 +17,12 @@ spec:
   nameServers:
     replicas: 3
     resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 512Mi } }
-    scheduling: { antiAffinity: Required }
+    scheduling: { antiAffinity: Required, zoneSpread: Required, minZones: 3 }
   controllers:
     replicas: 3
     storage: { storageClassName: fast-ssd }
     resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 512Mi } }
-    scheduling: { antiAffinity: Required }
+    scheduling: { antiAffinity: Required, zoneSpread: Required, minZones: 3 }
   brokers:
     groups: 3
     replicasPerGroup: 3
@@ -36,6 +37,8 @@ spec:
     resources: { requests: { cpu: "2", memory: 8Gi }, limits: { memory: 8Gi } }
     scheduling:
       antiAffinity: Required
+      zoneSpread: Required
+      minZones: 3
       nodeSelector: { kubernetes.io/os: linux }
       tolerations: [{ key: dedicated, operator: Equal, value: messaging, effect: NoSchedule }]
     rollout:

@@ -26,9 +26,10 @@ gantry-crds: {}
 
 rbac:
   create: true
-  # Allows reading nodes, for NodePort addresses and zones.
+  # Allows reading nodes, for NodePort addresses, zones and lost nodes.
   nodes: true
-  # Allows reading storage classes, to check in advance whether a volume can be expanded.
+  # Allows reading storage classes, to check in advance whether a volume can be expanded, and volumes, to find those
+  # whose node was deleted.
   storage: true
   # Allows reading namespaces. Required if spec.allowedNamespaces selects by labels other than the name.
   namespaces: false

@@ -1430,6 +1430,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -1537,7 +1543,7 @@ spec:
                         type: string
                       onLostVolume:
                         default: Block
-                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other replicas. Default: `Block`. Operator."
+                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other replicas, also for controllers. A volume whose node was deleted is lost. Default: `Block`. Operator."
                         enum:
                         - Block
                         - Replace
@@ -1648,7 +1654,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
+                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"pastRedirects\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -1769,6 +1775,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -1967,6 +1979,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -2185,6 +2203,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -2670,6 +2694,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -2889,6 +2919,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024

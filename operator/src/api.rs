@@ -9,8 +9,11 @@ use planner::object::Kind;
 
 use crate::metrics::Counters;
 
-/// Timeout for every API server request except watches.
-pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for every read except watches.
+pub const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for writes. An unreachable webhook with `failurePolicy: Ignore` delays each by up to 30 s, and the API server
+/// ends a write itself after 34 s.
+pub const WRITE_TIMEOUT: Duration = Duration::from_secs(40);
 /// Timeout for connecting to the API server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -22,11 +25,31 @@ pub const STATUS_MANAGER: &str = "gantry-operator/status";
 /// The kinds of the Prometheus operator.
 pub const MONITORS: [Kind; 2] = [Kind::PodMonitor, Kind::PrometheusRule];
 
-/// Creates a client that counts its requests.
-///
-/// # Errors
-/// The configuration cannot be used.
-pub fn client(mut server: ApiServer, counters: Counters) -> Result<Client, kube::Error> {
+/// The clients for the API server. Both count their requests.
+#[derive(Clone)]
+pub struct Clients {
+    /// Repeats a request that the API server rejects as overloaded.
+    pub retrying: Client,
+    /// Sends each request once. For an eviction, status 429 is the disruption budget's answer.
+    pub evictions: Client,
+}
+
+impl Clients {
+    /// Creates the clients.
+    ///
+    /// # Errors
+    /// The configuration cannot be used.
+    pub fn new(server: ApiServer, counters: Counters) -> Result<Clients, kube::Error> {
+        let mut without_retries = server.clone();
+        without_retries.config.default_retry = false;
+        Ok(Clients {
+            retrying: client(server, counters.clone())?,
+            evictions: client(without_retries, counters)?,
+        })
+    }
+}
+
+fn client(mut server: ApiServer, counters: Counters) -> Result<Client, kube::Error> {
     server.config.connect_timeout = Some(CONNECT_TIMEOUT);
     let count = tower::util::MapRequestLayer::new(move |request: http::Request<kube::client::Body>| {
         counters.request(request.method().as_str(), request.uri());

@@ -7,11 +7,11 @@ use std::time::Duration;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions};
 use kube::{Api, Client};
 use manifest::cluster::ClusterStatus;
-use planner::Timestamp;
 use planner::labels::{FINALIZER, OPERATED_BY};
 use planner::object::{Kind, Object, ObjectRef};
 use planner::observed::ObservedCluster;
 use planner::step::Action;
+use planner::{Redirect, Timestamp};
 use serde_json::{Value, json};
 
 use crate::api::{self, CHILD_MANAGER, CLUSTER_MANAGER, STATUS_MANAGER};
@@ -42,6 +42,8 @@ const TOKEN_BYTES: usize = 32;
 /// Executes plan steps against the API server and the members.
 pub struct Executor {
     pub client: Client,
+    /// See [`api::Clients::evictions`].
+    pub evictions: Client,
     pub caches: Arc<Caches>,
     pub members: Arc<dyn Members>,
     /// Checked before each write, because only the leader may write.
@@ -131,6 +133,21 @@ impl Executor {
         }
     }
 
+    /// Turns a Service away from a lost master. It is the only write that needs no lease.
+    ///
+    /// # Errors
+    /// The Service has changed since it was read, or the API server rejected the patch.
+    pub async fn redirect(&self, view: &ClusterView, redirect: &Redirect) -> Result<(), Failure> {
+        let reference = ObjectRef::new(Kind::Service, &redirect.service);
+        let services = self.objects(view, &api::resource(Kind::Service));
+        let operation = format!("redirect {reference}");
+
+        let patch = redirect.patch.clone();
+        let patched = send_patch(&services, &reference.name, CHILD_MANAGER, patch, &operation).await?;
+        self.cache_child(view, &reference, patched);
+        Ok(())
+    }
+
     /// Returns the API for one kind in the cluster's namespace.
     fn objects(&self, view: &ClusterView, resource: &ApiResource) -> Api<DynamicObject> {
         api::objects(&self.client, resource, Some(&view.addresses.cluster.namespace))
@@ -210,7 +227,7 @@ impl Executor {
         let clusters = self.objects(view, &resource);
         let operation = format!("write status of {}", cluster.name);
         let replaced = clusters.replace_status(&cluster.name, &params, &object);
-        self.cache_cluster(cluster, Failure::request(&operation, replaced).await?);
+        self.cache_cluster(cluster, Failure::write(&operation, replaced).await?);
         Ok(StepOutcome::Done)
     }
 
@@ -229,7 +246,7 @@ impl Executor {
         let create = async |object| {
             // The lease may have expired during a delay.
             self.ensure_leader()?;
-            Failure::with_timeout(&operation, objects.create(&params, object)).await
+            Failure::write_unclassified(&operation, objects.create(&params, object)).await
         };
 
         if fallback.is_some() {
@@ -273,7 +290,7 @@ impl Executor {
         let mut attempts_left = MAX_APPLY_ATTEMPTS;
         loop {
             attempts_left -= 1;
-            let live = Failure::request(&operation, objects.get(&reference.name)).await?;
+            let live = Failure::read(&operation, objects.get(&reference.name)).await?;
             let version = live.metadata.resource_version.as_deref();
             // Only a step that was planned for an orphan may adopt it. Such a step has a resource version.
             if live.metadata.uid.as_deref() != Some(uid)
@@ -309,7 +326,7 @@ impl Executor {
         let objects = self.objects(view, &api::resource(reference.kind));
         let operation = format!("delete {reference}");
         let params = params.preconditions(preconditions(uid, None));
-        let response = Failure::request(&operation, objects.delete(&reference.name, &params)).await?;
+        let response = Failure::write(&operation, objects.delete(&reference.name, &params)).await?;
 
         // The response may be the object itself, which stays until its finalizers are removed or its pods' grace period
         // ends.
@@ -336,7 +353,7 @@ impl Executor {
         let pods = self.objects(view, &api::pods());
         let params = DeleteParams::default().preconditions(preconditions(uid, Some(resource_version)));
         let operation = format!("delete pod {pod}");
-        Failure::request(&operation, pods.delete(pod, &params)).await?;
+        Failure::write(&operation, pods.delete(pod, &params)).await?;
         Ok(StepOutcome::Done)
     }
 
@@ -350,7 +367,7 @@ impl Executor {
         let claims = self.objects(view, &api::claims());
         let params = DeleteParams::default().preconditions(preconditions(uid, resource_version));
         let operation = format!("delete volume claim {claim}");
-        let response = Failure::request(&operation, claims.delete(claim, &params)).await?;
+        let response = Failure::write(&operation, claims.delete(claim, &params)).await?;
 
         let cluster = &view.addresses.cluster;
         // A PVC that is in use stays until its pods are deleted.
@@ -370,7 +387,7 @@ impl Executor {
         uid: &str,
         version: &str,
     ) -> Result<StepOutcome, Failure> {
-        let pods = self.objects(view, &api::pods());
+        let pods = api::objects(&self.evictions, &api::pods(), Some(&view.addresses.cluster.namespace));
         let eviction = json!({
             "apiVersion": "policy/v1",
             "kind": "Eviction",
@@ -382,7 +399,7 @@ impl Executor {
         let params = PostParams::default();
         // `Api::evict` does not send preconditions.
         let request = pods.create_subresource::<_, Value>("eviction", pod, &params, &eviction);
-        match Failure::with_timeout(&operation, request).await? {
+        match Failure::write_unclassified(&operation, request).await? {
             Ok(_) => Ok(StepOutcome::Done),
             // The PodDisruptionBudget blocks the eviction, because the group is already disrupted.
             Err(kube::Error::Api(status)) if status.code == 429 => {
@@ -460,7 +477,7 @@ async fn send_patch(
     operation: &str,
 ) -> Result<DynamicObject, Failure> {
     let params = PatchParams { field_manager: Some(manager.to_owned()), ..PatchParams::default() };
-    Failure::request(operation, objects.patch(name, &params, &Patch::Merge(patch))).await
+    Failure::write(operation, objects.patch(name, &params, &Patch::Merge(patch))).await
 }
 
 fn preconditions(uid: &str, resource_version: Option<&str>) -> Preconditions {

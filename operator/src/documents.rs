@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::signals::Shutdown;
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use manifest::cluster::{NamespaceLimits, QuotaValues};
 use manifest::documents::selector::Selector;
@@ -30,6 +30,7 @@ use crate::owner::Ownership;
 use crate::queue::{Queue, ReconcileResult};
 use crate::reconcile::Reconciler;
 use crate::watch::InitialSync;
+use crate::workers::{Capacity, Worker, Workers};
 use caches::DocumentEntry;
 pub use caches::{DocumentCaches, cache_key, cluster_of};
 use objects::Objects;
@@ -38,8 +39,9 @@ mod caches;
 mod objects;
 mod triggers;
 
-/// Number of clusters reconciled concurrently, and of concurrent API server requests for each.
-const WORKERS: usize = 4;
+/// Number of clusters reconciled concurrently, and of those that wait for their masters or for more documents.
+const WORKERS: Capacity = Capacity { working: 4, waiting: 128 };
+/// Number of concurrent API server requests for each cluster.
 const MAX_CONCURRENT_REQUESTS: usize = 8;
 /// Delay before a reconcile, so that it sees all documents of one `kubectl apply`.
 const DEBOUNCE_DELAY: Duration = Duration::from_millis(500);
@@ -75,32 +77,31 @@ impl DocumentReconciler {
             () = shutdown.wait() => return,
             () = listed.wait() => {}
         }
+
+        let this = Arc::new(self);
+        let workers = Workers::new(WORKERS);
         tokio::select! {
             () = shutdown.wait() => {}
-            _ = join_all((0..WORKERS).map(|_| self.worker())) => {}
-            () = self.follow_clusters() => {}
-            () = self.follow_secrets() => {}
+            () = workers.serve(&this.queue, &shutdown, |key, worker| this.clone().run_once(key, worker)) => {}
+            () = this.follow_clusters() => {}
+            () = this.follow_secrets() => {}
         }
     }
 
-    async fn worker(&self) {
-        loop {
-            let key = self.queue.next().await;
-            tokio::time::sleep(DEBOUNCE_DELAY).await;
-            let result = self.reconcile(&key).await.unwrap_or_else(|failure| {
-                self.clusters.counters.failed(failure.reason());
-                if failure.is_expected() {
-                    tracing::debug!(cluster = %key, "documents: {failure}")
-                } else {
-                    tracing::warn!(cluster = %key, "documents: {failure}; retrying")
-                }
-                ReconcileResult::Failed
-            });
-            self.queue.finish(&key, result);
-        }
+    async fn run_once(self: Arc<Self>, key: ClusterKey, mut worker: Worker) -> ReconcileResult {
+        worker.sleep(DEBOUNCE_DELAY).await;
+        Box::pin(self.reconcile(&key, &mut worker)).await.unwrap_or_else(|failure| {
+            self.clusters.counters.failed(failure.reason());
+            if failure.is_expected() {
+                tracing::debug!(cluster = %key, "documents: {failure}")
+            } else {
+                tracing::warn!(cluster = %key, "documents: {failure}; retrying")
+            }
+            ReconcileResult::Failed
+        })
     }
 
-    async fn reconcile(&self, key: &ClusterKey) -> Result<ReconcileResult, Failure> {
+    async fn reconcile(&self, key: &ClusterKey, worker: &mut Worker) -> Result<ReconcileResult, Failure> {
         if !self.watches(&key.namespace) {
             return Ok(ReconcileResult::Done);
         }
@@ -135,13 +136,13 @@ impl DocumentReconciler {
         let is_stopped = snapshot.target.groups.iter().all(|group| group.master.is_none());
         let connections = addresses.groups().caller.connections();
         let (session, mut plan) =
-            Session::plan(connections, snapshot.target, &mut input, Timestamp::now()).await;
+            worker.wait_for(Session::plan(connections, snapshot.target, &mut input, Timestamp::now())).await;
         objects
             .write_record(&addresses.cluster, &record, &plan, input.cluster.common_metadata.as_ref())
             .await?;
 
         self.clusters.executor.ensure_leader()?;
-        let failures = session.execute(&mut plan).await;
+        let failures = worker.wait_for(session.execute(&mut plan)).await;
         match (failures.first(), plan.calls.first()) {
             (Some((entity, error)), _) => {
                 tracing::warn!(cluster = %key, failed = failures.len(), "documents: {entity}: {error}; retrying")

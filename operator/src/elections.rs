@@ -1,72 +1,71 @@
-//! Long-polls each cluster's controllers and triggers a reconcile when their state changes. Services are then
-//! redirected as soon as a master is replaced, whereas Kubernetes needs almost a minute to detect a lost node.
+//! Long-polls a cluster's controllers and keeps their latest responses. The operator then knows at once that a master
+//! was replaced, whereas Kubernetes needs almost a minute to detect a lost node.
 //!
-//! Followers are polled too. A leader on a lost node leaves its poll open until the timeout, but a follower reports a
-//! new revision as soon as it becomes the leader.
+//! Each controller has its own poll, so none waits for an unreachable one. Followers are polled too. A leader on a lost
+//! node leaves its poll open until the timeout, but a follower reports a new revision as soon as it becomes the leader.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use planner::observed::{Observation, ObservedController};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
-use crate::caches::ClusterKey;
-use crate::members::{AdminPort, Members, ProbeResults, Probes};
-use crate::queue::Queue;
+use crate::members::{AdminPort, Members};
 
 /// Minimum time between polls, in case a request fails or returns immediately.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The same after a new revision. A failover is several revisions in quick succession.
+const MIN_POLL_INTERVAL_AFTER_CHANGE: Duration = Duration::from_millis(50);
+/// No controller has this revision, so a poll with it returns immediately.
+const NO_REVISION: u64 = 0;
 
-/// The admin port of each controller that responded, and the revision that it reported.
-pub type Revisions = Vec<(AdminPort, u64)>;
+/// The latest response of each controller, by pod.
+pub type Responses = BTreeMap<String, Observation<ObservedController>>;
 
 /// Watches one cluster's controllers for state changes. Stops when dropped.
 #[derive(Debug)]
 pub struct ElectionWatcher {
-    revisions: Revisions,
+    ports: BTreeMap<String, AdminPort>,
+    responses: Arc<Mutex<Responses>>,
     task: JoinHandle<()>,
 }
 
-/// Why the polling of a controller ended.
-enum Change {
+/// How the response of a controller differs from its previous one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
     NewRevision,
-    NoResponse,
-}
-
-/// Returns the revisions to watch, or `None` if no controller responded.
-pub fn revisions(probes: &Probes, responses: &ProbeResults) -> Option<Revisions> {
-    let revision = |(pod, port): &(String, Option<AdminPort>)| {
-        Some((port.clone()?, responses.controllers.get(pod)?.known()?.revision))
-    };
-    Some(Revisions::from_iter(probes.controllers.iter().filter_map(revision))).filter(|all| !all.is_empty())
+    /// It has started or stopped responding.
+    Reachability,
 }
 
 impl ElectionWatcher {
-    /// Starts a task that queues the cluster once, when a controller reports a new revision or stops responding.
+    /// Starts a task that polls the controllers, and calls `on_change` after it has stored a response that differs.
     pub fn start(
-        revisions: Revisions,
+        ports: BTreeMap<String, AdminPort>,
         members: Arc<dyn Members>,
-        queue: Arc<Queue>,
-        key: ClusterKey,
+        on_change: impl Fn(Change) + Send + Sync + 'static,
     ) -> ElectionWatcher {
-        let watched = revisions.clone();
+        let responses = Arc::new(Mutex::default());
+        let poller = Poller { members, responses: Arc::clone(&responses), on_change };
+        let polled = ports.clone();
         let task = tokio::spawn(async move {
-            let polls = watched.iter().map(|(port, revision)| poll_until_change(&*members, port, *revision));
-            match FuturesUnordered::from_iter(polls).next().await {
-                Some(Change::NewRevision) => queue.enqueue_urgent(&key),
-                Some(Change::NoResponse) => queue.enqueue(&key),
-                None => {}
-            }
+            join_all(polled.iter().map(|(pod, port)| poller.run(pod, port))).await;
         });
 
-        ElectionWatcher { revisions, task }
+        ElectionWatcher { ports, responses, task }
     }
 
-    /// Returns whether the task is still running for these controllers and revisions.
-    pub fn is_watching(&self, revisions: &Revisions) -> bool {
-        self.revisions == *revisions && !self.task.is_finished()
+    /// Returns whether it polls exactly these controllers, with these credentials.
+    pub fn is_watching(&self, ports: &BTreeMap<String, AdminPort>) -> bool {
+        self.ports == *ports
+    }
+
+    pub fn responses(&self) -> Responses {
+        self.responses.lock().clone()
     }
 }
 
@@ -76,53 +75,77 @@ impl Drop for ElectionWatcher {
     }
 }
 
-async fn poll_until_change(members: &dyn Members, port: &AdminPort, revision: u64) -> Change {
-    loop {
-        let earliest = Instant::now() + MIN_POLL_INTERVAL;
-        let latest = members.controller(port, Some(revision)).await.known().map(|response| response.revision);
-        if latest.is_some_and(|latest| latest != revision) {
-            return Change::NewRevision;
-        }
+struct Poller<F> {
+    members: Arc<dyn Members>,
+    responses: Arc<Mutex<Responses>>,
+    on_change: F,
+}
 
-        sleep_until(earliest).await;
-        if latest.is_none() {
-            return Change::NoResponse;
+impl<F: Fn(Change)> Poller<F> {
+    async fn run(&self, pod: &str, port: &AdminPort) {
+        let mut known = None;
+        loop {
+            let started = Instant::now();
+            let response = self.members.controller(port, Some(known.unwrap_or(NO_REVISION))).await;
+            let latest = response.known().map(|response| response.revision);
+            self.responses.lock().insert(pod.to_owned(), response);
+
+            let is_changed = latest != known;
+            if is_changed {
+                (self.on_change)(if known.and(latest).is_some() {
+                    Change::NewRevision
+                } else {
+                    Change::Reachability
+                });
+            }
+            known = latest;
+
+            let interval = if is_changed { MIN_POLL_INTERVAL_AFTER_CHANGE } else { MIN_POLL_INTERVAL };
+            sleep_until(started + interval).await;
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use planner::observed::ObservedController;
-    use tokio::time::timeout;
+    use tokio::time::sleep;
 
     use super::*;
     use crate::members::Token;
     use crate::members::fake::FakeMembers;
 
     #[tokio::test(start_paused = true)]
-    async fn cluster_is_queued_only_when_any_controller_has_a_new_revision_or_stops_responding() {
+    async fn change_is_reported_only_when_any_controller_has_a_new_revision_or_stops_responding() {
         let ports = [1, 2, 3].map(|port| AdminPort {
             address: ([127, 0, 0, 1], port).into(),
             token: Token(String::new()),
             caller: Default::default(),
         });
-        let controllers = ports.iter().map(|port| (port.address.to_string(), Some(port.clone()))).collect();
-        let probes = Probes { controllers, ..Probes::default() };
+        let by_pod = BTreeMap::from_iter(ports.iter().map(|port| (port.address.to_string(), port.clone())));
         let response = |port: &AdminPort, revision| {
             let is_leader = *port == ports[0];
             (port.address, ObservedController { revision, is_leader, ..ObservedController::default() })
         };
-        for (port, next_revision) in ports.iter().flat_map(|port| [(port, Some(8)), (port, None)]) {
-            let (members, queue, key) =
-                (Arc::new(FakeMembers::default()), Arc::new(Queue::default()), ClusterKey::new("ns", "mq"));
+
+        let cases = [(Some(8), Change::NewRevision), (None, Change::Reachability)];
+        for (port, (next_revision, expected)) in ports.iter().flat_map(|port| cases.map(|case| (port, case)))
+        {
+            let members = Arc::new(FakeMembers::default());
             members.responses.lock().controllers = ports.iter().map(|port| response(port, 7)).collect();
-            let revisions = revisions(&probes, &probes.run(&*members).await).unwrap();
-            let _watcher = ElectionWatcher::start(revisions, members.clone(), queue.clone(), key.clone());
-            assert!(timeout(Duration::from_secs(60), queue.next()).await.is_err());
+            let changes = Arc::new(Mutex::new(Vec::new()));
+            let reported = Arc::clone(&changes);
+            let watcher =
+                ElectionWatcher::start(by_pod.clone(), members.clone(), move |it| reported.lock().push(it));
+            sleep(Duration::from_secs(60)).await;
+            assert_eq!(std::mem::take(&mut *changes.lock()), [Change::Reachability; 3]);
+
             members.responses.lock().controllers.remove(&port.address);
             members.responses.lock().controllers.extend(next_revision.map(|next| response(port, next)));
-            assert_eq!(timeout(Duration::from_secs(3), queue.next()).await, Ok(key), "{}", port.address);
+            sleep(Duration::from_secs(3)).await;
+            assert_eq!(*changes.lock(), [expected], "{}", port.address);
+            let stored =
+                watcher.responses()[&port.address.to_string()].known().map(|response| response.revision);
+            assert_eq!(stored, next_revision);
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The error type of a reconcile and its steps.
 
-use crate::api::REQUEST_TIMEOUT;
+use std::time::Duration;
+
+use crate::api::{READ_TIMEOUT, WRITE_TIMEOUT};
 use crate::members::UpdateError;
 
 /// A reconcile error. Every variant is retryable.
@@ -77,25 +79,33 @@ impl Failure {
         }
     }
 
-    /// Awaits an API server request for at most [`REQUEST_TIMEOUT`], and classifies its error.
+    /// Awaits a read for at most [`READ_TIMEOUT`], and classifies its error.
     ///
     /// # Errors
     /// The request failed or timed out.
-    pub async fn request<T>(
-        what: &str,
-        request: impl Future<Output = kube::Result<T>>,
-    ) -> Result<T, Failure> {
-        Failure::with_timeout(what, request).await?.map_err(|error| Failure::from_kube(what, error))
+    pub async fn read<T>(what: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, Failure> {
+        within(READ_TIMEOUT, what, request).await?.map_err(|error| Failure::from_kube(what, error))
     }
 
-    /// Awaits an API server request for at most [`REQUEST_TIMEOUT`], and returns its result unchanged.
+    /// Awaits a write for at most [`WRITE_TIMEOUT`], and classifies its error.
+    ///
+    /// # Errors
+    /// The request failed or timed out.
+    pub async fn write<T>(what: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, Failure> {
+        Failure::write_unclassified(what, request).await?.map_err(|error| Failure::from_kube(what, error))
+    }
+
+    /// Awaits a write for at most [`WRITE_TIMEOUT`], and returns its result unchanged.
     ///
     /// # Errors
     /// The request timed out.
-    pub async fn with_timeout<T>(what: &str, request: impl Future<Output = T>) -> Result<T, Failure> {
-        tokio::time::timeout(REQUEST_TIMEOUT, request).await.map_err(|_| Failure::Unavailable {
-            what: what.to_owned(),
-            why: format!("no response within {REQUEST_TIMEOUT:?}"),
-        })
+    pub async fn write_unclassified<T>(what: &str, request: impl Future<Output = T>) -> Result<T, Failure> {
+        within(WRITE_TIMEOUT, what, request).await
     }
+}
+
+async fn within<T>(limit: Duration, what: &str, request: impl Future<Output = T>) -> Result<T, Failure> {
+    let late =
+        |_| Failure::Unavailable { what: what.to_owned(), why: format!("no response within {limit:?}") };
+    tokio::time::timeout(limit, request).await.map_err(late)
 }

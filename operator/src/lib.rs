@@ -10,8 +10,10 @@
 //! | `documents/` | the separate reconcile loop for topics, consumer groups and users |
 //! | `owner.rs` | decides which operator installation manages a cluster |
 //! | `watch.rs`, `caches.rs` | watches, and the caches that they fill |
-//! | `elections.rs` | long polls to the controllers, which trigger a reconcile after an election |
-//! | `queue.rs`, `rollout_limit.rs`, `state.rs` | work queue; limit on concurrent rolling restarts; per-cluster state |
+//! | `elections.rs` | long polls to the controllers, which report an election at once |
+//! | `redirects.rs` | turns Services away from a lost master, in every operator pod |
+//! | `queue.rs`, `workers.rs` | work queue; the workers that serve it |
+//! | `rollout_limit.rs`, `state.rs` | limit on concurrent rolling restarts; per-cluster state |
 //! | `events.rs`, `metrics.rs` | Kubernetes events and Prometheus metrics |
 //! | `leader.rs` | leader election among the operator's pods |
 //! | `members` | the crate that queries and configures members |
@@ -34,10 +36,12 @@ mod owner;
 mod patch;
 pub mod queue;
 mod reconcile;
+mod redirects;
 mod rollout_limit;
 pub mod run;
 pub mod settings;
 mod state;
 mod watch;
+mod workers;
 
 pub use members;

@@ -74,10 +74,11 @@ async fn run_operator(arguments: RunArguments, shutdown: Shutdown) -> anyhow::Re
 
     let server =
         kubeconfig::ApiServer::infer().await.context("find an API server: in a pod, or by a kubeconfig")?;
-    let client = operator::api::client(server, counters.clone()).context("set up the API server's client")?;
+    let clients =
+        operator::api::Clients::new(server, counters.clone()).context("set up the API server's client")?;
     let members = Arc::new(operator::members::RemoteMembers::new());
 
     tracing::info!(version = daemon::build::VERSION, "gantry-operator starts");
-    run(arguments, OperatorContext { client, members, health, metrics, counters }, shutdown).await?;
+    run(arguments, OperatorContext { clients, members, health, metrics, counters }, shutdown).await?;
     Ok(())
 }

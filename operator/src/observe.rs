@@ -6,8 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use k8s_openapi::ByteString;
-use kube::Client;
+use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::api::{ApiResource, DynamicObject, ListParams};
+use kube::{Api, Client};
 use planner::access::{Record, is_server, sources};
 use planner::desired::last_accepted;
 use planner::labels::{CLUSTER, COMPONENT, Part};
@@ -15,7 +16,7 @@ use planner::names::Names;
 use planner::object::{Kind, ObjectRef};
 use planner::observed::{
     Observation, Observed, ObservedCluster, ObservedNode, ObservedObject, ObservedPvc, ObservedStorageClass,
-    OperatorSettings,
+    ObservedVolume, OperatorSettings, volumes_to_read,
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -73,6 +74,7 @@ pub struct ClusterView {
     claims: Vec<ObservedPvc>,
     nodes: Observation<BTreeMap<String, ObservedNode>>,
     storage_classes: Observation<BTreeMap<String, ObservedStorageClass>>,
+    volumes: BTreeMap<String, Observation<ObservedVolume>>,
 }
 
 impl Observer {
@@ -122,7 +124,7 @@ impl Observer {
     /// A request failed, the cluster's status cannot be parsed, or a newer operator version has managed the cluster.
     pub async fn live(&self, key: &ClusterKey) -> Result<Option<ClusterView>, Failure> {
         let clusters = api::objects(&self.client, &api::clusters(), Some(&key.namespace));
-        let found = Failure::request("read the cluster", clusters.get_opt(&key.name)).await?;
+        let found = Failure::read("read the cluster", clusters.get_opt(&key.name)).await?;
         let Some(cluster) = found else { return Ok(None) };
         let mut view = self.view(to_json(cluster)?)?;
 
@@ -150,7 +152,7 @@ impl Observer {
         let objects = api::objects(&self.client, resource, Some(&key.namespace));
         let params = ListParams::default().labels(&format!("{CLUSTER}={}", key.name));
         let what = format!("list {}", resource.plural);
-        Ok(Failure::request(&what, objects.list(&params)).await?.items)
+        Ok(Failure::read(&what, objects.list(&params)).await?.items)
     }
 
     /// Reads an object by name from the API server, regardless of its owner.
@@ -161,7 +163,7 @@ impl Observer {
         let resource = api::resource(reference.kind);
         let objects = api::objects(&self.client, &resource, Some(namespace));
         let what = format!("read {reference}");
-        let found = Failure::request(&what, objects.get_opt(&reference.name)).await?;
+        let found = Failure::read(&what, objects.get_opt(&reference.name)).await?;
         found.map(|object| to_json(api::typed(object, &resource))).transpose()
     }
 
@@ -192,6 +194,27 @@ impl Observer {
         Ok(())
     }
 
+    /// Adds the volumes of the pods that cannot be scheduled. They are fetched by name, because a watch would return
+    /// every volume of the Kubernetes cluster, and would keep an operator whose role lacks them from starting.
+    pub async fn add_volumes(&self, view: &mut ClusterView) {
+        let pods = view.addresses.pods.values().map(|pod| &pod.value.observed);
+        for name in volumes_to_read(pods, &view.claims) {
+            let volume = if self.storage { self.volume(&name).await } else { Observation::Unknown };
+            view.volumes.insert(name, volume);
+        }
+    }
+
+    async fn volume(&self, name: &str) -> Observation<ObservedVolume> {
+        let volumes: Api<PersistentVolume> = Api::all(self.client.clone());
+        match Failure::read(&format!("read volume {name}"), volumes.get(name)).await {
+            Ok(volume) => Observation::Known(ObservedVolume::read(&volume)),
+            Err(failure) => {
+                tracing::debug!("{failure}");
+                Observation::Unknown
+            }
+        }
+    }
+
     fn view(&self, json: Value) -> Result<ClusterView, Failure> {
         Ok(ClusterView {
             read_at: Instant::now(),
@@ -202,6 +225,7 @@ impl Observer {
             secrets: BTreeMap::new(),
             sources: BTreeSet::new(),
             claims: Vec::new(),
+            volumes: BTreeMap::new(),
             nodes: cluster_scoped(&self.caches.nodes, self.nodes),
             storage_classes: cluster_scoped(&self.caches.storage_classes, self.storage),
         })
@@ -226,6 +250,8 @@ impl Observer {
             controllers: responses.controllers,
             storage_classes: std::mem::take(&mut view.storage_classes),
             nodes: std::mem::take(&mut view.nodes),
+            volumes: std::mem::take(&mut view.volumes),
+            is_local: false,
             drains: responses.drains,
             copies: responses.copies,
             mounted: responses.mounted,
@@ -315,6 +341,11 @@ impl Addresses {
             controllers: ports(Part::Controllers),
             ..Probes::of(ports(Part::Brokers), &self.groups())
         }
+    }
+
+    /// Returns the admin port of each controller that has one, by pod.
+    pub fn controllers(&self) -> BTreeMap<String, AdminPort> {
+        self.pods_of(Part::Controllers).filter_map(|pod| Some((pod.clone(), self.admin_port(pod)?))).collect()
     }
 
     /// Returns the addresses of the broker groups.

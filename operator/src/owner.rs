@@ -69,7 +69,7 @@ impl Owner {
 
         let leases: Api<Lease> = Api::namespaced(self.client.clone(), namespace);
         let what = format!("read the lease of operator {owner}");
-        match Failure::request(&what, leases.get_opt(lease)).await {
+        match Failure::read(&what, leases.get_opt(lease)).await {
             Ok(lease) => is_abandoned(lease.as_ref(), Timestamp::now()),
             Err(failure) => {
                 tracing::debug!("{failure}; assuming that the operator is still running");

@@ -27,6 +27,8 @@ pub struct Queue {
 #[derive(Debug, Default)]
 struct State {
     due: HashMap<ClusterKey, Instant>,
+    /// The queued clusters that go before all others.
+    first: HashSet<ClusterKey>,
     running: HashSet<ClusterKey>,
     backoffs: HashMap<ClusterKey, Backoff>,
 }
@@ -43,7 +45,7 @@ struct Backoff {
 pub enum ReconcileResult {
     /// Reconcile again after this delay, or earlier if an event arrives.
     RequeueAfter(Duration),
-    /// Retry with exponential backoff. Only [`Queue::enqueue_urgent`] shortens the delay.
+    /// Retry with exponential backoff. Only [`Queue::enqueue_urgent`] and [`Queue::enqueue_first`] shorten the delay.
     Failed,
     /// The cluster has been deleted, so do not requeue it.
     Done,
@@ -55,10 +57,19 @@ impl Queue {
         self.put(key, Instant::now());
     }
 
-    /// Queues a cluster and resets its backoff. Used for changes by a user and for controller state changes.
+    /// Queues a cluster and resets its backoff. Used for changes by a user.
     pub fn enqueue_urgent(&self, key: &ClusterKey) {
         self.state.lock().backoffs.remove(key);
         self.put(key, Instant::now());
+    }
+
+    /// Queues a cluster ahead of those that are waiting, and resets its backoff. Used for controller state changes.
+    pub fn enqueue_first(&self, key: &ClusterKey) {
+        let mut state = self.state.lock();
+        state.backoffs.remove(key);
+        state.first.insert(key.clone());
+        state.put(key, Instant::now());
+        self.changed.notify_one();
     }
 
     fn put(&self, key: &ClusterKey, at: Instant) {
@@ -110,12 +121,15 @@ impl State {
     /// Takes a cluster that is due. Otherwise returns when the next one is due, if any is queued.
     fn next(&mut self, now: Instant) -> Result<ClusterKey, Option<Instant>> {
         let waiting = self.due.iter().filter(|(key, _)| !self.running.contains(*key));
-        let Some((key, at)) = waiting.min_by_key(|(_, at)| **at) else { return Err(None) };
+        let goes_first = |key, at: &Instant| *at <= now && self.first.contains(key);
+        let next = waiting.min_by_key(|(key, at)| (!goes_first(*key, at), **at));
+        let Some((key, at)) = next else { return Err(None) };
         if *at > now {
             return Err(Some(*at));
         }
         let key = key.clone();
         self.due.remove(&key);
+        self.first.remove(&key);
         self.running.insert(key.clone());
         Ok(key)
     }
@@ -173,6 +187,24 @@ mod tests {
         assert_eq!(state.next(now + MIN_INTERVAL), Ok(key("a")));
         state.finish(&key("a"), ReconcileResult::RequeueAfter(Duration::from_secs(10)), now, 0.0);
         assert_eq!(state.next(now), Err(Some(now + Duration::from_secs(10))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn cluster_with_an_election_overtakes_those_that_wait_once() {
+        let queue = Queue::default();
+        for is_election in [true, false] {
+            queue.enqueue(&key("waits"));
+            tokio::time::advance(Duration::from_secs(1)).await;
+            if is_election {
+                queue.enqueue_first(&key("elects"))
+            } else {
+                queue.enqueue(&key("elects"))
+            }
+
+            let order = [queue.next().await, queue.next().await];
+            assert_eq!(order[0], key(if is_election { "elects" } else { "waits" }));
+            order.iter().for_each(|key| queue.finish(key, ReconcileResult::Done));
+        }
     }
 
     #[test]

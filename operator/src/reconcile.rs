@@ -10,13 +10,11 @@ use parking_lot::Mutex;
 use planner::desired::last_accepted;
 use planner::observed::ObservedCluster;
 use planner::step::{Action, Disruption, FAILOVER_EVENT, Plan, Step, Waiting};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::apply::{Executor, StepOutcome};
 use crate::caches::ClusterKey;
 use crate::decide::{Decision, decide};
-use crate::elections::{self, ElectionWatcher};
 use crate::events::{EventMessage, EventRecorder, pod_of};
 use crate::failure::Failure;
 use crate::members::ProbeResults;
@@ -26,6 +24,7 @@ use crate::owner::{OWNER_CHECK_INTERVAL, OtherOwnerState, Owner, Ownership};
 use crate::queue::{Queue, ReconcileResult};
 use crate::rollout_limit::{self, RolloutSlots};
 use crate::state::ClusterState;
+use crate::workers::{Worker, Workers};
 
 /// Requeue intervals: for a cluster that is ready, one that is progressing, and one whose members are applying an
 /// update.
@@ -45,7 +44,18 @@ pub struct Reconciler {
     pub states: Mutex<HashMap<ClusterKey, ClusterState>>,
     /// Limits how many reconciles plan and execute concurrently, because each holds its cluster's whole state in
     /// memory.
-    pub permits: Semaphore,
+    pub planners: Workers,
+}
+
+/// What the steps of one plan share.
+struct Execution<'a> {
+    key: &'a ClusterKey,
+    view: &'a ClusterView,
+    /// The time of the plan.
+    now: Timestamp,
+    worker: &'a mut Worker,
+    /// The view and plan from a direct API server read. Reused only for non-disruptive steps.
+    live: Option<(ClusterView, Plan)>,
 }
 
 /// The result of executing a plan's steps.
@@ -63,10 +73,10 @@ struct Outcome {
 impl Reconciler {
     /// Reconciles a cluster, records metrics, and returns when to reconcile it again. Must not run concurrently for the
     /// same cluster.
-    pub async fn run_once(&self, key: &ClusterKey) -> ReconcileResult {
+    pub async fn run_once(&self, key: &ClusterKey, worker: Worker) -> ReconcileResult {
         let started = Instant::now();
         let mut state = self.states.lock().remove(key).unwrap_or_default();
-        let ended = self.reconcile(key, &mut state).await;
+        let ended = self.reconcile(key, &mut state, worker).await;
         state.reconcile_ended(ended.as_ref().err());
 
         let (result, ended) = match ended {
@@ -98,32 +108,21 @@ impl Reconciler {
         &self,
         key: &ClusterKey,
         state: &mut ClusterState,
+        mut worker: Worker,
     ) -> Result<ReconcileResult, Failure> {
         // Members may be slow to respond, so hold only the queries in memory while waiting, and drop them afterwards.
         let Some(addresses) = self.observer.addresses(key)? else { return Ok(ReconcileResult::Done) };
         if let Some(after) = self.check_ownership(key, &addresses.cluster, state).await? {
-            state.election_watcher = None;
             return Ok(ReconcileResult::RequeueAfter(after));
         }
 
         let queries = addresses.queries();
         drop(addresses);
-        let responses = queries.run(&*self.observer.members).await;
-        state.election_watcher = elections::revisions(&queries, &responses).map(|revisions| {
-            let known = state.election_watcher.take().filter(|watcher| watcher.is_watching(&revisions));
-            known.unwrap_or_else(|| {
-                ElectionWatcher::start(
-                    revisions,
-                    self.observer.members.clone(),
-                    self.queue.clone(),
-                    key.clone(),
-                )
-            })
-        });
+        let responses = worker.wait_for(queries.run(&*self.observer.members)).await;
         drop(queries);
 
-        // The semaphore is never closed.
-        let _permit = self.permits.acquire().await;
+        let mut planner = self.planners.acquire().await;
+        drop(worker);
         let Some(mut view) = self.observer.cached(key)? else { return Ok(ReconcileResult::Done) };
         self.add_uncached_objects(&mut view, state).await?;
         state.admitted.retain(|reference, _| view.has(reference));
@@ -134,7 +133,8 @@ impl Reconciler {
             self.counters.planned(&step.action);
         }
 
-        let mut outcome = self.execute_steps(key, &view, state, &plan, now).await;
+        let execution = Execution { key, view: &view, now, worker: &mut planner, live: None };
+        let mut outcome = self.execute_steps(execution, state, &plan).await;
         if accepted && outcome.failure.is_none() {
             outcome.failure = self.store_accepted(&view, state, now).await.err();
         }
@@ -185,7 +185,7 @@ impl Reconciler {
         Ok(Some(Duration::ZERO))
     }
 
-    /// Adds what the caches lack: unlabeled objects with the name of a child resource, and referenced Secrets.
+    /// Adds what the caches lack: unlabeled objects with the name of a child resource, referenced Secrets and volumes.
     async fn add_uncached_objects(
         &self,
         view: &mut ClusterView,
@@ -200,6 +200,7 @@ impl Reconciler {
         }
 
         state.uncached_objects.retain(|_, known| known.is_some());
+        self.observer.add_volumes(view).await;
         self.observer.add_referenced_secrets(view).await
     }
 
@@ -267,25 +268,22 @@ impl Reconciler {
 
     async fn execute_steps(
         &self,
-        key: &ClusterKey,
-        view: &ClusterView,
+        mut execution: Execution<'_>,
         state: &mut ClusterState,
         plan: &Plan,
-        now: Timestamp,
     ) -> Outcome {
+        let Execution { key, now, .. } = execution;
         let mut outcome = Outcome::default();
-        // The view and plan from a direct API server read. Reused only for non-disruptive steps.
-        let mut live = None;
 
         for step in &plan.steps {
             if step.disruption != Disruption::None && outcome.failure.is_some() {
                 break;
             }
             if step.disruption != Disruption::None {
-                live = None;
+                execution.live = None;
             }
 
-            match self.execute_step(key, view, &mut live, state, step, now).await {
+            match self.execute_step(&mut execution, state, step).await {
                 Ok(done @ (StepOutcome::Done | StepOutcome::Written(_))) => {
                     if let StepOutcome::Written(stored) = &done {
                         state.child_was_written(&step.action, stored, now);
@@ -323,42 +321,44 @@ impl Reconciler {
 
     async fn execute_step(
         &self,
-        key: &ClusterKey,
-        view: &ClusterView,
-        live: &mut Option<(ClusterView, Plan)>,
+        execution: &mut Execution<'_>,
         state: &mut ClusterState,
         step: &Step,
-        now: Timestamp,
     ) -> Result<StepOutcome, Failure> {
-        if !step.needs_fresh_read() {
-            return self.executor.execute(view, &step.action).await;
+        if step.needs_fresh_read() && execution.live.is_none() {
+            execution.live = self.replan_live(execution, state).await?;
         }
 
-        if live.is_none() {
-            *live = self.replan_live(key, state, now).await?;
-        }
-        match live {
-            Some((live, plan)) if plan.steps.iter().any(|planned| planned.action == step.action) => {
-                self.executor.execute(live, &step.action).await
+        let view = match &execution.live {
+            _ if !step.needs_fresh_read() => execution.view,
+            Some((live, plan)) if plan.steps.iter().any(|planned| planned.action == step.action) => live,
+            _ => {
+                return Ok(StepOutcome::RetryLater(
+                    "the step is not in the plan for the live state".to_owned(),
+                ));
             }
-            _ => Ok(StepOutcome::RetryLater("the step is not in the plan for the live state".to_owned())),
-        }
+        };
+
+        // Boxed, because every reconcile that waits for its probes would otherwise hold the memory of this future.
+        let executed = Box::pin(self.executor.execute(view, &step.action));
+        if step.action.is_member_call() { execution.worker.wait_for(executed).await } else { executed.await }
     }
 
     /// Reads the state directly from the API server and plans again with the same timestamp.
     async fn replan_live(
         &self,
-        key: &ClusterKey,
+        execution: &mut Execution<'_>,
         state: &mut ClusterState,
-        now: Timestamp,
     ) -> Result<Option<(ClusterView, Plan)>, Failure> {
+        let Execution { key, now, .. } = *execution;
         let Some(mut view) = self.observer.live(key).await? else { return Ok(None) };
         if self.owner.ownership(&view.addresses.cluster.annotations) != Ownership::Ours {
             return Ok(None);
         }
 
         self.add_uncached_objects(&mut view, state).await?;
-        let responses = view.addresses.queries().run(&*self.observer.members).await;
+        let queries = view.addresses.queries();
+        let responses = execution.worker.wait_for(queries.run(&*self.observer.members)).await;
         let observed = self.observer.observed_state(&mut view, responses, self.slots.blockers(key), state);
         let plan = decide(&view.json, view.accepted().as_ref(), &observed, now).plan;
         Ok(Some((view, plan)))

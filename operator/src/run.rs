@@ -14,10 +14,9 @@ use parking_lot::Mutex;
 use planner::object::Kind;
 use planner::observed::OperatorSettings;
 use rand::Rng;
-use tokio::sync::Semaphore;
 
 use crate::apply::Executor;
-use crate::caches::Caches;
+use crate::caches::{Caches, ClusterKey};
 use crate::documents::{DocumentCaches, DocumentReconciler};
 use crate::events::EventRecorder;
 use crate::leader::{self, Candidate, LeaseTiming};
@@ -27,20 +26,23 @@ use crate::observe::Observer;
 use crate::owner::Owner;
 use crate::queue::Queue;
 use crate::reconcile::Reconciler;
+use crate::redirects::Redirector;
 use crate::rollout_limit::RolloutSlots;
 use crate::settings::RunArguments;
+use crate::workers::{Capacity, Workers};
 use crate::{api, watch};
 
-/// Number of concurrent reconciles. They mostly wait for responses from members.
-const WORKERS: usize = 16;
-/// Number of reconciles that may plan and execute concurrently. Each holds its cluster's whole state in memory.
-const MAX_CONCURRENT_PLANS: usize = 4;
+/// Number of reconciles that probe their members concurrently. One that waits holds only its queries in memory.
+const WORKERS: Capacity = Capacity { working: 16, waiting: 256 };
+/// Number of reconciles that may plan and execute concurrently. Each holds its cluster's whole state in memory, also
+/// while it waits for a member.
+const PLANNERS: Capacity = Capacity { working: 4, waiting: 32 };
 /// Retry interval at startup, until the API server responds.
 const STARTUP_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Dependencies provided by the enclosing process.
 pub struct OperatorContext {
-    pub client: Client,
+    pub clients: api::Clients,
     pub members: Arc<dyn Members>,
     pub health: Health,
     pub metrics: Metrics,
@@ -56,7 +58,8 @@ pub async fn run(
     context: OperatorContext,
     shutdown: Shutdown,
 ) -> Result<(), leader::LeaseLost> {
-    let OperatorContext { client, members, health, metrics, counters } = context;
+    let OperatorContext { clients, members, health, metrics, counters } = context;
+    let api::Clients { retrying: client, evictions } = clients;
     counters.register(&metrics);
     health.set_started();
     let mut tasks = Tasks::default();
@@ -65,8 +68,9 @@ pub async fn run(
     let Some(scope) = discover_scope(&arguments, &client, &health, &shutdown).await else { return Ok(()) };
     let caches = Arc::new(Caches::default());
     let queue = Arc::new(Queue::default());
+    let redirects = Arc::new(Queue::default());
     health.set_not_ready("the caches are not synced yet; is the RocketMQCluster CRD installed?");
-    let synced = watch::start(&client, &caches, &queue, &scope, &shutdown);
+    let synced = watch::start(&client, &caches, &[queue.clone(), redirects.clone()], &scope, &shutdown);
     let (sender, leadership) = leader::channel();
     register_gauges(&metrics, queue.clone(), leadership.clone());
 
@@ -83,7 +87,13 @@ pub async fn run(
             nodes: arguments.observe_nodes,
             storage: arguments.observe_storage,
         },
-        executor: Executor { client: client.clone(), caches, members, leadership: leadership.clone() },
+        executor: Executor {
+            client: client.clone(),
+            evictions,
+            caches,
+            members,
+            leadership: leadership.clone(),
+        },
         owner: Owner {
             client: client.clone(),
             identity: format!("{}/{}", arguments.pod_namespace, arguments.lease_name),
@@ -93,9 +103,10 @@ pub async fn run(
         counters,
         queue,
         states: Mutex::new(HashMap::new()),
-        permits: Semaphore::new(MAX_CONCURRENT_PLANS),
+        planners: Workers::new(PLANNERS),
     });
 
+    let redirector = Redirector::new(reconciler.clone(), redirects);
     let documents = DocumentReconciler {
         clusters: reconciler,
         caches: DocumentCaches::default(),
@@ -110,6 +121,7 @@ pub async fn run(
             () = shutdown.wait() => return,
             () = synced.wait() => health.set_ready(),
         }
+        tasks.spawn_until("redirects", shutdown.triggered(), redirector.run(shutdown.clone()));
         tokio::select! {
             () = shutdown.wait() => return,
             () = leadership.elected() => {}
@@ -162,25 +174,19 @@ fn candidate(arguments: &RunArguments) -> Candidate {
 async fn run_workers(documents: DocumentReconciler, listed: Arc<watch::InitialSync>, shutdown: &Shutdown) {
     let clusters = &documents.clusters;
     let mut workers = Tasks::default();
-    for _ in 0..WORKERS {
-        let work = worker(clusters.clone(), clusters.queue.clone(), shutdown.clone());
-        workers.spawn_until("reconcile", shutdown.triggered(), work);
-    }
+    workers.spawn_until("reconcile", shutdown.triggered(), reconcile(clusters.clone(), shutdown.clone()));
     workers.spawn_until("documents", shutdown.triggered(), documents.run(listed, shutdown.clone()));
 
     workers.join().await;
 }
 
-/// Reconciles queued clusters one at a time. A reconcile in progress is completed before shutdown.
-async fn worker(reconciler: Arc<Reconciler>, queue: Arc<Queue>, shutdown: Shutdown) {
-    loop {
-        let key = tokio::select! {
-            () = shutdown.wait() => return,
-            key = queue.next() => key,
-        };
-        let result = reconciler.run_once(&key).await;
-        queue.finish(&key, result);
-    }
+/// Reconciles the queued clusters. A reconcile in progress is completed before shutdown.
+async fn reconcile(reconciler: Arc<Reconciler>, shutdown: Shutdown) {
+    let run_once = |key: ClusterKey, worker| {
+        let reconciler = reconciler.clone();
+        async move { reconciler.run_once(&key, worker).await }
+    };
+    Workers::new(WORKERS).serve(&reconciler.queue, &shutdown, run_once).await;
 }
 
 /// Checks whether `kinds` are available, retrying until the API server responds. Returns `None` on shutdown.
@@ -194,7 +200,7 @@ async fn has_kinds(
     loop {
         let response = tokio::select! {
             () = shutdown.wait() => return None,
-            response = tokio::time::timeout(api::REQUEST_TIMEOUT, api::has_kinds(client, kinds, namespace)) => response,
+            response = tokio::time::timeout(api::READ_TIMEOUT, api::has_kinds(client, kinds, namespace)) => response,
         };
         let cause = match response {
             Ok(Ok(served)) => return Some(served),

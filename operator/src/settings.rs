@@ -20,10 +20,11 @@ pub struct RunArguments {
     /// Image pull Secret for that registry, in each cluster's namespace. Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub image_pull_secret: Vec<String>,
-    /// Whether to read nodes, which NodePort addresses require.
+    /// Whether to read nodes, for NodePort addresses, zones and lost nodes.
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     pub observe_nodes: bool,
-    /// Whether to read storage classes, to check in advance that a volume can be expanded.
+    /// Whether to read storage classes and volumes, to check in advance that a volume can be expanded, and to find
+    /// volumes whose node was deleted.
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     pub observe_storage: bool,
     /// Maximum number of clusters in a rolling restart at the same time.

@@ -15,7 +15,6 @@ use planner::step::{Action, Waiting};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::elections::ElectionWatcher;
 use crate::failure::Failure;
 use crate::owner::OtherOwnerState;
 
@@ -36,8 +35,6 @@ pub struct ClusterState {
     pub uncached_objects: BTreeMap<ObjectRef, Option<Value>>,
     /// Used while another operator manages the cluster.
     pub other_owner: OtherOwnerState,
-    /// Set while any of the cluster's controllers responds.
-    pub election_watcher: Option<ElectionWatcher>,
     /// The child resources that the API server stored differently from how they were last written.
     pub admitted: BTreeMap<ObjectRef, Admitted>,
     /// The last failure to write that needs an administrator, and how many reconciles in a row have had one.

@@ -91,7 +91,8 @@ pub fn start_documents(
     shutdown: &Shutdown,
 ) -> Arc<InitialSync> {
     let synced = Arc::new(InitialSync::default());
-    let watches = Watches { client, caches: &Arc::default(), queue, synced: &synced, shutdown };
+    let queues = std::slice::from_ref(queue);
+    let watches = Watches { client, caches: &Arc::default(), queues, synced: &synced, shutdown };
 
     for namespace in scope.namespace_filters() {
         for kind in manifest::documents::Kind::ALL {
@@ -107,16 +108,16 @@ pub fn start_documents(
     synced
 }
 
-/// Starts the watches for clusters and their related objects. They run until shutdown.
+/// Starts the watches for clusters and their related objects. They feed all `queues`, and run until shutdown.
 pub fn start(
     client: &Client,
     caches: &Arc<Caches>,
-    queue: &Arc<Queue>,
+    queues: &[Arc<Queue>],
     scope: &Scope,
     shutdown: &Shutdown,
 ) -> Arc<InitialSync> {
     let synced = Arc::new(InitialSync::default());
-    let watches = Watches { client, caches, queue, synced: &synced, shutdown };
+    let watches = Watches { client, caches, queues, synced: &synced, shutdown };
 
     for namespace in scope.namespace_filters() {
         watches.start(api::clusters(), namespace, KeySource::Itself, &caches.clusters);
@@ -169,7 +170,7 @@ impl KeySource {
 struct Watches<'a> {
     client: &'a Client,
     caches: &'a Arc<Caches>,
-    queue: &'a Arc<Queue>,
+    queues: &'a [Arc<Queue>],
     synced: &'a Arc<InitialSync>,
     shutdown: &'a Shutdown,
 }
@@ -191,7 +192,7 @@ impl Watches<'_> {
             key_source,
             cache: cache.clone(),
             caches: self.caches.clone(),
-            queue: self.queue.clone(),
+            queues: self.queues.to_vec(),
             synced: Some(self.synced.clone()),
             listed: None,
         };
@@ -212,7 +213,7 @@ struct Watch<T> {
     key_source: KeySource,
     cache: Arc<Cache<T>>,
     caches: Arc<Caches>,
-    queue: Arc<Queue>,
+    queues: Vec<Arc<Queue>>,
     /// Set until the initial list is complete.
     synced: Option<Arc<InitialSync>>,
     /// The namespaces and names seen so far in a list that is in progress.
@@ -299,7 +300,7 @@ impl<T: Cacheable> Watch<T> {
                         self.enqueue_affected(&key)
                     } else {
                         // Probably the operator's own status write, which must not reset the backoff.
-                        self.queue.enqueue(&key)
+                        self.queues.iter().for_each(|queue| queue.enqueue(&key))
                     }
                 }
             }
@@ -322,11 +323,13 @@ impl<T: Cacheable> Watch<T> {
     }
 
     fn enqueue_affected(&self, key: &ClusterKey) {
-        match self.key_source {
-            KeySource::Itself => self.queue.enqueue_urgent(key),
-            KeySource::Label => self.queue.enqueue(key),
-            KeySource::Reference => self.queue.enqueue_urgent(&documents::cluster_of(key)),
-            KeySource::Global => self.caches.clusters.keys().iter().for_each(|key| self.queue.enqueue(key)),
+        for queue in &self.queues {
+            match self.key_source {
+                KeySource::Itself => queue.enqueue_urgent(key),
+                KeySource::Label => queue.enqueue(key),
+                KeySource::Reference => queue.enqueue_urgent(&documents::cluster_of(key)),
+                KeySource::Global => self.caches.clusters.keys().iter().for_each(|key| queue.enqueue(key)),
+            }
         }
     }
 }
@@ -390,7 +393,7 @@ mod tests {
             key_source: KeySource::Itself,
             cache: caches.clusters.clone(),
             caches,
-            queue: queue.clone(),
+            queues: vec![queue.clone()],
             synced: None,
             listed: None,
         };

@@ -86,6 +86,7 @@ const FINITE_WORK: &[&str] = &[
     "namesrv/src/notify.rs",
     "namesrv/src/peers.rs",
     "operator/src/elections.rs",
+    "operator/src/workers.rs",
     "proxy/src/presence.rs",
     "proxy/src/relay.rs",
     "proxy/src/renew.rs",

@@ -159,7 +159,7 @@ fn failed_task_stops_the_gateway() {
 
 #[test]
 fn failed_task_stops_the_operator() {
-    assert_supervised(Host::operator, &["http-port", "watch", "reconcile", "documents"]);
+    assert_supervised(Host::operator, &["http-port", "watch", "reconcile", "redirects", "documents"]);
     assert_panic_stops(Host::operator, &["leader-election"]);
 }
 

@@ -96,6 +96,9 @@ rules:
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [list, watch]
+- apiGroups: [""]
+  resources: [persistentvolumes]
+  verbs: [get]
 {{- end }}
 # Used to check whether another operator that manages a cluster is still running.
 - apiGroups: [coordination.k8s.io]

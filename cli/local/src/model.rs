@@ -267,6 +267,7 @@ impl ClusterModel {
         observed.operator = OperatorSettings { version: CURRENT.to_owned(), ..OperatorSettings::default() };
         observed.cluster.name = manifest.name().to_owned();
         observed.cluster.annotations = self.annotations(manifest);
+        observed.is_local = true;
         observed.entropy = self.entropy.clone();
         observed.controllers = responses.controllers.clone();
         observed.members = responses.members.clone();

@@ -569,6 +569,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -676,7 +682,7 @@ spec:
                         type: string
                       onLostVolume:
                         default: Block
-                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other replicas. Default: `Block`. Operator."
+                        description: "The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other replicas, also for controllers. A volume whose node was deleted is lost. Default: `Block`. Operator."
                         enum:
                         - Block
                         - Replace
@@ -787,7 +793,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
+                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"pastRedirects\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -908,6 +914,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -1106,6 +1118,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -1324,6 +1342,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -1809,6 +1833,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
@@ -2028,6 +2058,12 @@ spec:
                         - Preferred
                         - Disabled
                         type: string
+                      minZones:
+                        description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024

@@ -72,7 +72,7 @@ impl AdminPorts {
     pub(super) async fn secret_revision(&self, at: SocketAddr) -> Observation<i64> {
         let request = Request::get("/metrics");
         let exchange = self.exchange(at, Connector::default(), request, Bytes::new(), MAX_METRICS_BYTES);
-        let Ok(Ok((StatusCode::OK, body))) = timeout(STATUS_TIMEOUT, exchange).await else {
+        let Ok((StatusCode::OK, body)) = self.bounded(STATUS_TIMEOUT, exchange).await else {
             return Observation::Unknown;
         };
         let text = String::from_utf8_lossy(&body);
@@ -125,7 +125,7 @@ impl AdminPorts {
         }
     }
 
-    /// Sends a request and returns the response, whatever its status code. The timeout includes waiting for a permit.
+    /// Sends a request and returns the response, whatever its status code.
     async fn call(
         &self,
         at: &AdminPort,
@@ -139,6 +139,17 @@ impl AdminPorts {
             .uri(format!("/admin/v1/{what}"))
             .header("authorization", format!("Bearer {}", at.token.0));
         let exchange = self.exchange(at.address, at.caller.connector(), request, body, MAX_RESPONSE_BYTES);
+        self.bounded(time_limit, exchange).await
+    }
+
+    /// Runs an exchange under the concurrency limit. Its time starts with its permit, so that calls to unreachable
+    /// members do not make the others look unreachable too.
+    async fn bounded<T>(
+        &self,
+        time_limit: Duration,
+        exchange: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, String> {
+        let _permit = self.calls.acquire().await.map_err(|error| error.to_string())?;
         timeout(time_limit, exchange)
             .await
             .map_err(|_| format!("no response within {}s", time_limit.as_secs()))?
@@ -156,7 +167,6 @@ impl AdminPorts {
         // The member closes the connection, so that TIME_WAIT is on its side.
         let request = request.header("host", &address).header("connection", "close").body(Full::new(body));
         let request = request.map_err(|error| error.to_string())?;
-        let _permit = self.calls.acquire().await.map_err(|error| error.to_string())?;
         let socket = timeout(CONNECT_TIMEOUT, connector.connect(&client::resolver::watch(&address))).await;
         let socket =
             socket.unwrap_or_else(|late| Err(late.into())).map_err(|error| format!("connect: {error}"))?;

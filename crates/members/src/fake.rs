@@ -1,11 +1,11 @@
 //! A [`Members`] implementation for tests, with preset responses and a record of the changes it received. A member
 //! without a preset response behaves as unreachable.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
+use futures::future::{BoxFuture, pending, ready};
 use parking_lot::Mutex;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
 use planner::step::ControllerCommand;
@@ -32,6 +32,8 @@ pub struct Responses {
     pub drains: BTreeMap<String, ObservedDrain>,
     /// By name of the target master.
     pub copies: BTreeMap<String, u32>,
+    /// The admin addresses of a lost node. Queries for their status never end.
+    pub silent: BTreeSet<SocketAddr>,
 }
 
 /// A recorded call that changes a member.
@@ -43,9 +45,23 @@ pub enum RecordedCall {
     CopyExclusiveMetadata { from: String, what: ExclusiveMetadata },
 }
 
+impl FakeMembers {
+    fn query<T: Clone + Send + 'static>(
+        &self,
+        at: &AdminPort,
+        table: fn(&Responses) -> &BTreeMap<SocketAddr, T>,
+    ) -> BoxFuture<'_, Observation<T>> {
+        let responses = self.responses.lock();
+        if responses.silent.contains(&at.address) {
+            return pending().boxed();
+        }
+        ready(preset(table(&responses).get(&at.address))).boxed()
+    }
+}
+
 impl Members for FakeMembers {
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
-        ready(preset(self.responses.lock().status.get(&at.address))).boxed()
+        self.query(at, |responses| &responses.status)
     }
 
     fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
@@ -58,7 +74,7 @@ impl Members for FakeMembers {
         at: &AdminPort,
         _after: Option<u64>,
     ) -> BoxFuture<'_, Observation<ObservedController>> {
-        ready(preset(self.responses.lock().controllers.get(&at.address))).boxed()
+        self.query(at, |responses| &responses.controllers)
     }
 
     fn order(&self, at: &AdminPort, order: &ControllerCommand) -> BoxFuture<'_, Result<(), UpdateError>> {

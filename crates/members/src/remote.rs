@@ -29,8 +29,9 @@ use crate::{AdminPort, Caller, DrainTarget, Members, MetadataCopy, UpdateError};
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for creating topics and groups. The next reconcile creates the rest.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The maximum number of concurrent calls to admin ports.
-const MAX_CONCURRENT_CALLS: usize = 128;
+/// The maximum number of concurrent calls to admin ports. After the loss of a node, each of a hundred clusters has a few
+/// that wait for their timeout.
+const MAX_CONCURRENT_CALLS: usize = 512;
 /// The maximum number of concurrent long polls. Each controller has one.
 const MAX_LONG_POLLS: usize = 2_560;
 /// The maximum number of concurrent drain checks, comparisons and copies.

@@ -17,6 +17,7 @@ use crate::labels::{FINALIZER, OPERATOR};
 use crate::observed::ObservedCluster;
 use crate::plan::OTHERS_FIRST;
 use crate::status::reasons;
+use crate::status::stalled::VOLUME_NODE_UNKNOWN;
 
 mod objects;
 
@@ -333,9 +334,11 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
 
     // Omit a generic "not ready" condition if an object's finding gives the cause.
     let is_redundant = |condition: &&Condition| {
-        let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume"];
+        let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume", "NodeLost"];
         let only_members = only_members.contains(&condition.reason.as_str());
-        only_members && causes.iter().any(|cause| cause.is_about(&condition.message))
+        only_members
+            && !condition.message.contains(VOLUME_NODE_UNKNOWN)
+            && causes.iter().any(|cause| cause.is_about(&condition.message))
     };
 
     let finding = |condition: &Condition| {

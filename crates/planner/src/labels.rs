@@ -74,6 +74,10 @@ pub const ARCHIVE_SECRETS: &str = "gantry.rs/archive-secrets";
 pub const CONTROLLER_MODE: &str = "gantry.rs/controlled";
 /// On a member's Service: when it was redirected to the master.
 pub const REDIRECTED_SINCE: &str = "gantry.rs/turned-since";
+/// On a member's Service: when its last redirect began and ended, as `SINCE/UNTIL`.
+pub const LAST_REDIRECT: &str = "gantry.rs/last-redirect";
+/// On a Service that selects one broker: the epoch and the time of the last change of its selector.
+pub const SELECTED: &str = "gantry.rs/selected";
 /// On the cluster: the operator that manages it, as the namespace and name of its Lease.
 pub const OPERATED_BY: &str = "gantry.rs/operator";
 

@@ -43,6 +43,6 @@ pub mod status;
 pub mod step;
 
 pub use k8s_openapi::jiff::Timestamp;
-pub use plan::{closed_window, difference_hash, objects, plan, same_quantity};
+pub use plan::{Redirect, closed_window, difference_hash, failover_redirects, objects, plan, same_quantity};
 pub use resources::child::add_common_metadata;
 pub use status::invalid::rejected_status;

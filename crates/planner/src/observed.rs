@@ -9,6 +9,7 @@ pub(crate) mod masters;
 pub(crate) mod members;
 pub(crate) mod parse;
 pub mod switchover;
+pub(crate) mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +25,7 @@ use crate::object::ObjectRef;
 pub use archive::{ArchiveReason, ObservedArchive};
 /// The recorded state of a broker group.
 pub use manifest::cluster::status::{ArchiveRole, GroupState, GroupStatus};
+pub use volumes::{ObservedVolume, volumes_to_read};
 
 /// The result of a query that may have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -97,6 +99,11 @@ pub struct Observed {
     pub storage_classes: Observation<BTreeMap<String, ObservedStorageClass>>,
     /// Nodes by name. Unknown if the read failed or the operator lacks permission.
     pub nodes: Observation<BTreeMap<String, ObservedNode>>,
+    /// The PersistentVolumes of [`volumes_to_read`], by name. Unknown if the read failed or the operator lacks
+    /// permission.
+    pub volumes: BTreeMap<String, Observation<ObservedVolume>>,
+    /// Whether the members are processes of one machine. There are then no nodes, and Services carry no traffic.
+    pub is_local: bool,
     /// Drain progress of each group in state `Draining`.
     pub drains: BTreeMap<u32, Observation<ObservedDrain>>,
     /// For each group in state `Joining`: the number of topics and subscription groups that it still lacks, from a
@@ -282,6 +289,8 @@ pub struct ObservedPvc {
     pub capacity: Option<String>,
     pub storage_class: Option<String>,
     pub attributes_class: Option<String>,
+    /// The name of its PersistentVolume.
+    pub volume: Option<String>,
     /// Whether it was never bound. It then holds no data, and Kubernetes does not allow changes to it.
     pub unbound: bool,
     /// Whether its phase is `Lost`: its volume is gone.
@@ -373,6 +382,15 @@ pub struct ObservedElection {
     pub last_failover: Option<ObservedFailover>,
 }
 
+impl ObservedElection {
+    /// Returns the master that the current one replaced in a failover, while the controllers do not hear from it.
+    pub fn lost_master(&self) -> Option<u32> {
+        let failover =
+            self.last_failover.as_ref().filter(|last| last.epoch == self.epoch && !last.is_switchover());
+        failover?.from.filter(|from| !self.alive.contains(from))
+    }
+}
+
 /// A change of master. Times are Unix milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ObservedFailover {
@@ -384,6 +402,13 @@ pub struct ObservedFailover {
     pub missed_ms: u64,
     pub elected_ms: u64,
     pub writable_ms: Option<u64>,
+}
+
+impl ObservedFailover {
+    /// Whether the change was requested.
+    pub(crate) fn is_switchover(&self) -> bool {
+        self.cause == "Switchover"
+    }
 }
 
 /// Whether a broker's store is the one it should have.
@@ -413,6 +438,8 @@ pub struct ObservedNode {
     pub external_ip: Option<String>,
     pub internal_ip: Option<String>,
     pub zone: Option<String>,
+    /// The values of the labels by which volumes are tied to one node, where they differ from its name.
+    pub aliases: BTreeSet<String>,
     /// Whether it is about to be drained: it is unschedulable, or has a taint of an autoscaler.
     pub cordoned: bool,
     /// Whether its condition `Ready` is `False` or `Unknown`.

@@ -19,10 +19,7 @@ use crate::step::{Action, Plan, Step, WRITE_FAILED, Waiting};
 use crate::{faults, resources};
 use archive::ArchiveRecord;
 use children::{delete_leftovers, ensure_children};
-use claims::{
-    adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, replace_lost,
-    update_common_metadata,
-};
+use claims::{adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, update_common_metadata};
 use groups::Records;
 use initialization::RaftRecord;
 use listeners::report_unreachable;
@@ -33,6 +30,7 @@ use topology::decide_topology;
 
 pub use ensure::{difference_hash, same_quantity};
 pub(crate) use restarts::OTHERS_FIRST;
+pub use service_redirect::{Redirect, failover_redirects};
 pub use window::closed_window;
 
 pub(crate) mod access;
@@ -49,6 +47,8 @@ pub(crate) mod groups;
 mod identity;
 pub(crate) mod initialization;
 mod listeners;
+mod lost_nodes;
+mod lost_volumes;
 mod members;
 pub(crate) mod mqtt_home;
 mod name_servers;
@@ -59,7 +59,7 @@ mod restarts;
 mod rollout;
 pub(crate) mod scale_in;
 mod scale_out;
-mod service_redirect;
+pub(crate) mod service_redirect;
 mod states;
 pub(crate) mod topology;
 pub(crate) mod volumes;
@@ -211,9 +211,10 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     copy_metadata(desired, members, outcome);
     copy_exclusive_metadata(desired, outcome);
     report_unreachable(desired, members, outcome);
+    outcome.waiting.extend(lost_nodes::report(desired));
 
     disruptions.extend(remove_claims(desired, members, outcome));
-    disruptions.extend(replace_lost(desired, members, outcome));
+    disruptions.extend(lost_volumes::replace(desired, members, outcome));
     disruptions.extend(controllers::remove_claim(desired, members));
     disruptions
         .extend(views.iter().find_map(|view| controller_commands::move_master(desired, members, view)));

@@ -10,6 +10,7 @@ use crate::resources::secrets::internal_secret;
 
 pub(crate) mod access_files;
 pub(crate) mod addresses;
+pub(crate) mod broker_selector;
 pub(crate) mod broker_services;
 pub(crate) mod brokers;
 pub(crate) mod certificates;

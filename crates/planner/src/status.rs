@@ -108,7 +108,7 @@ pub(crate) fn status(
         gateway: deployments::status(desired, Stateless::Gateway),
         console: deployments::status(desired, Stateless::Console),
         rollout: rollout(outcome),
-        storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(observed_members) },
+        storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(desired, observed_members) },
         certificates: security::certificates(desired),
         last_failover: failover::last_failover(desired, outcome),
         lossy_failover,
@@ -357,13 +357,14 @@ fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
     })
 }
 
-fn lost(observed_members: &ObservedMembers) -> Vec<String> {
-    let groups = observed_members.groups.values();
+fn lost(desired: &Desired, observed_members: &ObservedMembers) -> Vec<String> {
+    let groups = observed_members.groups.values().chain([&observed_members.controllers]);
     let lost = groups.flat_map(|group| {
         let reported_lost =
             group.responses.iter().filter(|(_, response)| response.store == StoreState::VolumeLost);
         let claims = reported_lost.filter_map(|(ordinal, _)| group.claims.get(ordinal));
-        claims.chain(group.claims.values().filter(|claim| claim.lost)).map(|claim| claim.name.clone())
+        let gone = group.claims.values().filter(|claim| desired.is_volume_lost(claim));
+        claims.chain(gone).map(|claim| claim.name.clone())
     });
 
     let mut lost: Vec<String> = lost.collect();

@@ -147,6 +147,9 @@ pub struct Waiting {
 /// Event reason of the step that stops a group to restart it in mode `Controller`.
 pub(crate) const MIGRATION_EVENT: &str = "GroupMigrates";
 
+/// Event reason of the step that gives an orphaned child resource its owner.
+pub(crate) const ADOPTED_EVENT: &str = "Adopted";
+
 /// Event reason of a change of master that nobody requested. It is a warning.
 pub const FAILOVER_EVENT: &str = "Failover";
 
@@ -207,6 +210,10 @@ impl Step {
             Action::Create(object) => object.reference.kind == Kind::StatefulSet,
             Action::Delete { object, .. } => matches!(object.kind, Kind::StatefulSet | Kind::Deployment),
             Action::WriteSecret(write) => write.precondition.is_some(),
+            // Its resource version is enough for a Service, and clients may be waiting for the redirect.
+            Action::Apply { object, .. } if object.reference.kind == Kind::Service => {
+                self.event == Some(ADOPTED_EVENT)
+            }
             Action::Apply { resource_version, .. } => resource_version.is_some(),
             _ => false,
         };

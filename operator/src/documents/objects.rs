@@ -194,7 +194,7 @@ impl Objects<'_> {
     }
 
     async fn get(&self, handle: ObjectHandle) -> Result<Option<DynamicObject>, Failure> {
-        Failure::request(&format!("read {}", handle.title), handle.api.get_opt(&handle.name)).await
+        Failure::read(&format!("read {}", handle.title), handle.api.get_opt(&handle.name)).await
     }
 
     async fn create(&self, handle: &ObjectHandle, fields: Value) -> Result<(), Failure> {
@@ -215,7 +215,7 @@ impl Objects<'_> {
     ) -> impl Future<Output = Result<T, Failure>> {
         Box::pin(async move {
             self.executor.ensure_leader()?;
-            Failure::request(&format!("write {}", handle.title), request).await
+            Failure::write(&format!("write {}", handle.title), request).await
         })
     }
 }

@@ -14,8 +14,10 @@ use crate::api;
 use crate::caches::{Caches, Entry};
 use crate::leader;
 use crate::members::fake::FakeMembers;
+use crate::workers::Capacity;
 
 mod admission;
+mod lost_nodes;
 
 const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/ns/rocketmqclusters";
 
@@ -24,6 +26,7 @@ struct Fixture {
     server: SharedServer,
     reconciler: Reconciler,
     caches: Arc<Caches>,
+    members: Arc<FakeMembers>,
     leadership: tokio::sync::watch::Sender<Option<Instant>>,
 }
 
@@ -42,16 +45,22 @@ fn new_fixture() -> Fixture {
             nodes: false,
             storage: false,
         },
-        executor: Executor { client: client.clone(), caches: caches.clone(), members, leadership: leading },
+        executor: Executor {
+            client: client.clone(),
+            evictions: client.clone(),
+            caches: caches.clone(),
+            members: members.clone(),
+            leadership: leading,
+        },
         owner: Owner { client: client.clone(), identity: "gantry-system/gantry-operator".to_owned() },
         events: EventRecorder { client, instance: "operator-0".to_owned() },
         slots: RolloutSlots::new(1),
         queue: Arc::default(),
         counters: Counters::default(),
         states: Mutex::default(),
-        permits: Semaphore::new(1),
+        planners: Workers::new(Capacity { working: 1, waiting: 1 }),
     };
-    Fixture { server, reconciler, caches, leadership }
+    Fixture { server, reconciler, caches, members, leadership }
 }
 
 impl Fixture {
@@ -90,11 +99,16 @@ impl Fixture {
         }
     }
 
+    async fn run_once(&self, key: &ClusterKey) -> ReconcileResult {
+        let worker = Workers::new(Capacity { working: 1, waiting: 1 }).acquire().await;
+        self.reconciler.run_once(key, worker).await
+    }
+
     /// Reconciles until there are no more writes.
     async fn settle(&self, key: &ClusterKey) {
         for _ in 0..20 {
             let before = self.writes();
-            self.reconciler.run_once(key).await;
+            self.run_once(key).await;
             tokio::time::advance(Duration::from_secs(2)).await;
             if self.writes() == before {
                 return;
@@ -205,7 +219,7 @@ async fn name_collision_is_reported_and_the_other_object_is_not_modified() {
         fixture.server.lock().put(&path, json!({ "metadata": { "name": "c-namesrv", "namespace": "ns" } }));
     let key = fixture.create_cluster("c", small_spec());
     for _ in 0..10 {
-        fixture.reconciler.run_once(&key).await;
+        fixture.run_once(&key).await;
         tokio::time::advance(Duration::from_secs(2)).await;
     }
     assert_eq!(fixture.server.lock().objects[&path], unrelated);
@@ -291,10 +305,7 @@ async fn second_operator_reports_the_owner_and_writes_nothing() {
     fixture.server.lock().put(&path, unrelated);
     fixture.sync_caches();
     for _ in 0..3 {
-        assert_eq!(
-            fixture.reconciler.run_once(&key).await,
-            ReconcileResult::RequeueAfter(OWNER_CHECK_INTERVAL)
-        );
+        assert_eq!(fixture.run_once(&key).await, ReconcileResult::RequeueAfter(OWNER_CHECK_INTERVAL));
         tokio::time::advance(OWNER_CHECK_INTERVAL).await;
     }
     assert_eq!(fixture.writes(), Vec::<String>::new());
@@ -406,7 +417,7 @@ async fn invalid_manifest_is_reported_and_does_not_block_other_clusters() {
     worse["status"]["brokers"] = json!("none");
     fixture.server.lock().put(&path, worse);
     fixture.sync_caches();
-    assert_eq!(fixture.reconciler.run_once(&bad).await, ReconcileResult::Failed);
+    assert_eq!(fixture.run_once(&bad).await, ReconcileResult::Failed);
 }
 
 #[tokio::test(start_paused = true)]
@@ -484,7 +495,7 @@ async fn concurrently_changed_status_is_not_overwritten() {
     fixture.server.lock().put(&path, old);
     fixture.sync_caches();
     fixture.server.lock().put(&path, newer);
-    assert_eq!(fixture.reconciler.run_once(&key).await, ReconcileResult::Failed);
+    assert_eq!(fixture.run_once(&key).await, ReconcileResult::Failed);
     assert_eq!(fixture.status("c")["brokers"]["nextGroupIndex"], 7);
     fixture.sync_caches();
     fixture.settle(&key).await;
@@ -508,7 +519,7 @@ async fn cluster_managed_by_a_newer_operator_version_is_not_modified() {
     fixture.server.lock().put(&cluster, edited);
     fixture.sync_caches();
     let before = fixture.writes();
-    assert_eq!(fixture.reconciler.run_once(&key).await, ReconcileResult::Failed);
+    assert_eq!(fixture.run_once(&key).await, ReconcileResult::Failed);
     assert_eq!(fixture.writes(), before);
 }
 
@@ -517,7 +528,7 @@ async fn former_leader_writes_nothing() {
     let fixture = new_fixture();
     let key = fixture.create_cluster("c", small_spec());
     fixture.leadership.send_replace(None);
-    fixture.reconciler.run_once(&key).await;
+    fixture.run_once(&key).await;
     assert_eq!(fixture.writes(), Vec::<String>::new());
 }
 
@@ -528,7 +539,7 @@ async fn stale_view_does_not_recreate_a_removed_group() {
     // The cluster is claimed, its status recorded and its child resources created. The broker's StatefulSet waits for
     // an address.
     for _ in 0..3 {
-        fixture.reconciler.run_once(&key).await;
+        fixture.run_once(&key).await;
     }
     let path = format!("{CLUSTERS}/c");
     let mut removed = fixture.server.lock().objects[&path].clone();
@@ -537,7 +548,7 @@ async fn stale_view_does_not_recreate_a_removed_group() {
     removed["status"]["brokers"]["groupStatuses"] = json!([]);
     fixture.server.lock().put(&path, removed);
     for _ in 0..3 {
-        fixture.reconciler.run_once(&key).await;
+        fixture.run_once(&key).await;
     }
     let sets = fixture.writes().into_iter().filter(|write| write.contains("statefulsets"));
     let created = fixture
@@ -568,9 +579,9 @@ async fn failed_write_blocks_a_restart_but_failed_member_request_does_not() {
     let reaches = async |first: Step| {
         let view = fixture.reconciler.observer.cached(&key).unwrap().unwrap();
         let plan = Plan { steps: vec![first, restart.clone()], ..Plan::default() };
-        let now = Timestamp::now();
-        let outcome =
-            fixture.reconciler.execute_steps(&key, &view, &mut ClusterState::default(), &plan, now).await;
+        let worker = &mut fixture.reconciler.planners.acquire().await;
+        let execution = Execution { key: &key, view: &view, now: Timestamp::now(), worker, live: None };
+        let outcome = fixture.reconciler.execute_steps(execution, &mut ClusterState::default(), &plan).await;
         assert!(outcome.failure.is_some() || outcome.member_failure.is_some());
         // Set if the restart step was reached: it is checked against the live state, whose plan does not contain it.
         outcome.retry_later

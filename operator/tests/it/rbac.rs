@@ -33,6 +33,7 @@ fn the_chart_grants_what_the_operator_uses_and_nothing_else() {
     add(&mut used, &api::claims(), "", &format!("{watched} patch delete"));
     add(&mut used, &api::nodes(), "", watched);
     add(&mut used, &api::storage_classes(), "", watched);
+    add(&mut used, &ApiResource::erase::<k8s_openapi::api::core::v1::PersistentVolume>(&()), "", "get");
     add(&mut used, &ApiResource::erase::<k8s_openapi::api::events::v1::Event>(&()), "", "create");
     let lease = ApiResource::erase::<k8s_openapi::api::coordination::v1::Lease>(&());
     add(&mut used, &lease, "", "create get update");

@@ -151,6 +151,11 @@ pub struct Scheduling {
     pub anti_affinity: AntiAffinity,
     /// Whether pods are spread over zones. Default: `Preferred`.
     pub zone_spread: Spread,
+    /// The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a
+    /// zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 16))]
+    pub min_zones: Option<i32>,
     /// Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list.
     /// Requires `zoneSpread: Disabled`.
     #[serde(skip_serializing_if = "Vec::is_empty")]

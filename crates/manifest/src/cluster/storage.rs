@@ -38,7 +38,7 @@ pub struct Storage {
     /// Whether the volumes of replicas removed by a scale-in are retained. Default: `Retain`. Operator.
     pub when_scaled: WhenScaled,
     /// The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other
-    /// replicas. Default: `Block`. Operator.
+    /// replicas, also for controllers. A volume whose node was deleted is lost. Default: `Block`. Operator.
     pub on_lost_volume: LostVolume,
     /// How long messages are retained, a duration of whole hours, at least 1h. Default: `72h`. Live.
     #[schemars(schema_with = "schema::duration")]

@@ -206,6 +206,10 @@ fn check_scheduling(path: &str, scheduling: &Scheduling, problems: &mut Problems
         );
         problems.reject(&format!("{path}.zones"), &scheduling.zones, text);
     }
+    if let Some(zones) = scheduling.min_zones.filter(|_| scheduling.zone_spread != Spread::Required) {
+        let text = format!("needs {path}.zoneSpread Required, which is {:?}", scheduling.zone_spread);
+        problems.reject(&format!("{path}.minZones"), zones, text);
+    }
     embedded::check_list::<Toleration>(path, "tolerations", &scheduling.tolerations, problems);
     if let Some(affinity) = &scheduling.affinity {
         problems.0.extend(embedded::check::<Affinity>(&format!("{path}.affinity"), affinity));

@@ -8,6 +8,8 @@ use serde_json::Value;
 
 use super::{ExplainInput, Finding};
 use crate::labels::{COMPONENT, Part};
+use crate::names::DATA;
+use crate::status::stalled::{STUCK, VOLUME_NODE_UNKNOWN};
 
 /// Returns a finding for each unhealthy object: root causes first, then objects that are only waiting. Objects with the
 /// same cause share a finding.
@@ -16,6 +18,8 @@ pub fn findings(input: &ExplainInput) -> Vec<Finding> {
     let sets = input.sets.iter().filter_map(|set| stateful_set_finding(set, input.events));
     let lost: BTreeSet<&str> = input.pods.iter().filter(|pod| is_cut_off(pod)).filter_map(node_of).collect();
     let pods = input.pods.iter().filter(|pod| node_of(pod).is_none_or(|node| !lost.contains(node)));
+    // The scheduler's message blames the nodes that are left.
+    let pods = pods.filter(|pod| !waits_for_lost_volume(pod, input));
     let pods = pods.filter_map(|pod| pod_finding(pod, input));
 
     // A pod that waits for an unbound PVC adds nothing to the PVC's finding.
@@ -32,6 +36,15 @@ pub fn findings(input: &ExplainInput) -> Vec<Finding> {
 
     findings.sort_by_key(|finding| WAITING.contains(&finding.reason.as_str()));
     lost.into_iter().map(|node| node_finding(node, input)).chain(findings).collect()
+}
+
+/// Whether a pod has no node, and the operator reports its volume as lost.
+fn waits_for_lost_volume(pod: &Pod, input: &ExplainInput) -> bool {
+    node_of(pod).is_none() && input.cluster.status.storage.lost.contains(&claim_of(pod))
+}
+
+fn claim_of(pod: &Pod) -> String {
+    format!("{DATA}-{}", pod.metadata.name.as_deref().unwrap_or_default())
 }
 
 fn node_of(pod: &Pod) -> Option<&str> {
@@ -114,6 +127,9 @@ const POD_ACTIONS: [(&str, &str); 11] = [
 /// Remedy for a pod that cannot be scheduled while a node is cordoned.
 const CORDONED: &str = "a node is cordoned and no other node fits: finish the drain and run kubectl uncordon, or add a \
                         node. Until this pod runs, its disruption budget makes further evictions wait";
+/// Remedy for a pod that cannot be scheduled, if the operator cannot rule out that its volume's node was deleted.
+const CHECK_VOLUME_NODE: &str = "check whether its volume is tied to a node that was deleted (kubectl describe pv); if \
+                                 so, see docs/operate/maintenance.md#lost-node. Otherwise uncordon or add a node";
 /// Remedy for a pod that is not ready for any other reason.
 const NOT_READY: &str = "if it does not become ready by itself, its log says more: kubectl logs POD";
 
@@ -140,6 +156,7 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     };
 
     let action = match POD_ACTIONS.iter().find(|(known, _)| *known == reason) {
+        Some(_) if reason == "Unschedulable" && is_volume_node_unknown(input) => CHECK_VOLUME_NODE,
         Some(_) if reason == "Unschedulable" && message.contains("were unschedulable") => CORDONED,
         Some((_, action)) => action,
         None if reason == "Terminating" => {
@@ -155,6 +172,10 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
         message,
         action.replace("POD", &format!("{name} -n {}", input.cluster.namespace)),
     ))
+}
+
+fn is_volume_node_unknown(input: &ExplainInput) -> bool {
+    input.cluster.condition(STUCK).is_some_and(|stuck| stuck.message.contains(VOLUME_NODE_UNKNOWN))
 }
 
 fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
@@ -205,21 +226,28 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
     let kind = "PersistentVolumeClaim";
     let warning = warning(input.events, kind, name);
 
+    let replace = |restore: &str| {
+        if of_controller {
+            return "if a majority of the controllers runs, delete the claim and its pod: an empty controller copies from \
+                    the others"
+                .to_owned();
+        }
+        let pod = name.trim_start_matches("data-");
+        format!("{restore}; if that is impossible, discard its data: gantry replace-store NAME {pod} --yes")
+    };
+    let is_on_deleted_node =
+        input.pods.iter().any(|pod| claim_of(pod) == name && waits_for_lost_volume(pod, input));
+
     let (reason, message, action) = match (phase, class, input.classes) {
+        ("Bound", ..) if is_on_deleted_node => (
+            "NodeDeleted",
+            "its volume is on a node that no longer exists, so its pod cannot be scheduled".to_owned(),
+            replace("let the machine join again under its former name"),
+        ),
         ("Bound", ..) => return None,
-        ("Lost", ..) if of_controller => (
-            "Lost",
-            "its volume is gone from Kubernetes".to_owned(),
-            "delete the claim and its pod: an empty controller copies from the others".to_owned(),
-        ),
-        ("Lost", ..) => (
-            "Lost",
-            "its volume is gone from Kubernetes".to_owned(),
-            format!(
-                "restore the volume; if that is impossible, discard its data: gantry replace-store NAME {} --yes",
-                name.trim_start_matches("data-")
-            ),
-        ),
+        ("Lost", ..) => {
+            ("Lost", "its volume is gone from Kubernetes".to_owned(), replace("restore the volume"))
+        }
         (_, Some(class), Some(classes)) if known.is_none() && !class.is_empty() => {
             let names: Vec<&str> =
                 classes.iter().filter_map(|class| class.metadata.name.as_deref()).collect();

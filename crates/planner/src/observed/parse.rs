@@ -12,7 +12,7 @@ use crate::access::VOLUME;
 use crate::labels::{CLUSTER, MANAGED_BY};
 use crate::names::DATA;
 use crate::observed::{
-    ObservedCluster, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass,
+    ObservedCluster, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass, volumes,
 };
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
@@ -162,6 +162,7 @@ impl ObservedPvc {
             capacity: status.and_then(|status| Some(status.capacity.as_ref()?.get("storage")?.0.clone())),
             storage_class: spec.and_then(|spec| spec.storage_class_name.clone()),
             attributes_class: spec.and_then(|spec| spec.volume_attributes_class_name.clone()),
+            volume: (!volume.is_empty()).then(|| volume.to_owned()),
             unbound: phase == Some("Pending") && volume.is_empty(),
             lost: phase == Some("Lost"),
             file_system_resize_pending: conditions
@@ -220,6 +221,7 @@ impl ObservedNode {
             external_ip: address("ExternalIP"),
             internal_ip: address("InternalIP"),
             zone: node.metadata.labels.as_ref().and_then(|labels| labels.get(ZONE).cloned()),
+            aliases: volumes::aliases(node),
             cordoned: spec.and_then(|spec| spec.unschedulable).unwrap_or(false)
                 || taints.any(|taint| REMOVAL_TAINTS.iter().any(|prefix| taint.key.starts_with(prefix))),
             not_ready: conditions.any(|condition| condition.type_ == "Ready" && condition.status != "True"),

@@ -15,7 +15,7 @@ use crate::observed::deployments::is_disabled;
 use crate::observed::members::{ObservedMembers, child};
 use crate::plan::outcome::{Outcome, running_groups};
 use crate::resources::secrets::secret_keys;
-use crate::step::{Action, Disruption, MIGRATION_EVENT, Step, Waiting};
+use crate::step::{ADOPTED_EVENT, Action, Disruption, MIGRATION_EVENT, Step, Waiting};
 
 /// Number of static ConfigMap versions that are retained for a rollback.
 const RETAINED_STATIC_CONFIGS: usize = 3;
@@ -89,7 +89,7 @@ fn update(
             (true, true) => Disruption::WritePause,
         },
         reason: if fewer { format!("{} gets fewer pods", object.reference.name) } else { why },
-        event: observed.orphan.then_some("Adopted"),
+        event: observed.orphan.then_some(ADOPTED_EVENT),
     };
 
     let migrates = |group: &u32| {
@@ -149,11 +149,12 @@ fn may_create_empty(desired: &Desired, outcome: &Outcome, set: &Object) -> bool 
     removed || (desired.spec().stopped && !has_pods)
 }
 
-/// Whether a write needs a resource version precondition, so that a stale cache cannot overwrite replica counts or live
-/// settings.
+/// Whether a write needs a resource version precondition, so that a stale cache cannot overwrite replica counts, live
+/// settings or a redirect.
 fn is_guarded(object: &Object) -> bool {
     let is_live = object.reference.kind == Kind::ConfigMap && object.json.get("immutable").is_none();
-    matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live
+    let is_of_broker = object.reference.kind == Kind::Service && group_of(&object.json).is_some();
+    matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live || is_of_broker
 }
 
 /// Deletes child resources that are not desired. A StatefulSet is deleted only if it has no pods, and a static

@@ -4,7 +4,7 @@ use manifest::cluster::WhenScaled;
 use manifest::cluster::status::GroupState;
 use serde_json::{Value, json};
 
-use super::topology::{AllVolumes, discard_instructions, is_discarded};
+use super::topology::AllVolumes;
 use super::volumes;
 use crate::desired::Desired;
 use crate::labels::{ADOPT, CLUSTER_UID, COMMON_METADATA, STORE_ID};
@@ -12,7 +12,7 @@ use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::observed::{ObservedPvc, StoreState};
 use crate::plan::outcome::Outcome;
 use crate::resources::child::add_common_metadata;
-use crate::step::{Action, Disruption, Step, Waiting};
+use crate::step::{Action, Disruption, Step};
 
 pub(super) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
     for (name, patch) in &volumes.patches {
@@ -180,40 +180,6 @@ pub(super) fn remove_claims(desired: &Desired, members: &ObservedMembers, outcom
                 claim.name
             );
             return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
-        }
-    }
-
-    None
-}
-
-/// Handles PVCs in phase `Lost`, whose pods cannot start. Once the store is discarded, deletes the PVC and then the
-/// pod, so that both are recreated empty.
-pub(super) fn replace_lost(
-    desired: &Desired,
-    members: &ObservedMembers,
-    outcome: &mut Outcome,
-) -> Option<Step> {
-    for (index, group) in &members.groups {
-        for (ordinal, claim) in group.claims.iter().filter(|(_, claim)| claim.lost) {
-            let name = &claim.name;
-            if !is_discarded(desired, group, *index, *ordinal) {
-                let message = format!(
-                    "the volume of claim {name} is gone; restore it, or discard its data: {}",
-                    discard_instructions(desired, group, *index, *ordinal)
-                );
-                outcome.waiting.push(Waiting::blocked("VolumeLost", message));
-                continue;
-            }
-
-            if !claim.deleting {
-                let reason = format!("the volume of claim {name} is gone and its data is discarded");
-                return Some(Step::new(Disruption::DataRemoval, delete_claim(claim), reason));
-            }
-            // Kubernetes does not remove a PVC while a pod refers to it.
-            if let Some(pod) = group.workload.pods.get(ordinal).filter(|pod| !pod.terminating && !pod.ready) {
-                let reason = format!("{} waits for a volume that is gone", pod.name);
-                return Some(Step::new(Disruption::MemberLoss, Action::delete_pod(pod), reason));
-            }
         }
     }
 

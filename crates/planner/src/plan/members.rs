@@ -99,7 +99,7 @@ fn recent_failover<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observed
     let now_ms = u64::try_from(desired.now.as_millisecond()).unwrap_or(0);
     election.last_failover.as_ref().filter(|last| {
         last.epoch == election.epoch
-            && last.cause != "Switchover"
+            && !last.is_switchover()
             && now_ms.saturating_sub(last.elected_ms) < FAILOVER_REPORTED_MS
     })
 }

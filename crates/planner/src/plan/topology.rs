@@ -292,19 +292,27 @@ pub(super) fn stores(
 /// An administrator can discard any store by its id, so a later loss needs a new confirmation. `onLostVolume: Replace`
 /// applies only to slaves whose master is ready, and to a standby, which copies the archive again.
 pub(super) fn is_discarded(desired: &Desired, group: &ObservedGroup, index: u32, ordinal: u32) -> bool {
-    let named = desired.observed.cluster.annotations.get(REPLACE);
-    let discarded = discard_entry(desired, group, index, ordinal);
-    let by_name = named
-        .zip(discarded)
-        .is_some_and(|(named, discarded)| named.split(',').any(|entry| entry.trim() == discarded));
-
     let replace = desired.spec().brokers.storage.on_lost_volume == LostVolume::Replace;
     let is_slave = group.master().role_of(ordinal) == Some(BrokerRole::Slave);
     let others =
         is_slave && (group.master_is_ready() || group.follows) && group.workload.others_ready(ordinal);
     let lost = group.store_state(ordinal) != Some(StoreState::StoreIdentityMismatch);
 
-    by_name || (replace && others && lost)
+    is_discarded_by_name(desired, group, index, ordinal) || (replace && others && lost)
+}
+
+/// Whether an administrator has discarded a member's store.
+pub(super) fn is_discarded_by_name(
+    desired: &Desired,
+    group: &ObservedGroup,
+    index: u32,
+    ordinal: u32,
+) -> bool {
+    let named = desired.observed.cluster.annotations.get(REPLACE);
+    let discarded = discard_entry(desired, group, index, ordinal);
+    named
+        .zip(discarded)
+        .is_some_and(|(named, discarded)| named.split(',').any(|entry| entry.trim() == discarded))
 }
 
 /// Returns a member's recorded store id, from its live settings or its PVC.

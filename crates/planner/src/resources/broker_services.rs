@@ -5,19 +5,17 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{Listener, ListenerType, LoadBalancer};
 use serde_json::{Value, json};
 
 use super::addresses::{Vars, fill, lost_ip};
-use super::live_config;
+use super::broker_selector::{BrokerService, Selection};
 use super::service::{cluster_ip, external, headless, port};
 use crate::desired::Desired;
 use crate::desired::topology::Topology;
-use crate::labels::{CLUSTER, POD_NAME, Part, REDIRECTED_SINCE};
-use crate::names::{INTERNAL, ordinal_of};
+use crate::labels::{CLUSTER, POD_NAME, Part};
+use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
 use crate::resources::child::{annotated, object};
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
@@ -53,11 +51,6 @@ pub(crate) fn can_redirect(listener: &Listener) -> bool {
     matches!(listener.kind, ListenerType::PodService | ListenerType::Template | ListenerType::LoadBalancer)
 }
 
-/// Returns when a Service was redirected, if it is.
-pub(crate) fn redirected_since(desired: &Desired, service: &str) -> Option<Timestamp> {
-    live_config::time_of(&child(desired, Kind::Service, service)?.json, REDIRECTED_SINCE)
-}
-
 fn pod_service(
     desired: &Desired,
     group: u32,
@@ -66,9 +59,10 @@ fn pod_service(
     listener: &Listener,
 ) -> Option<Object> {
     let ports = both_ports(desired, group, listener);
-    let name = desired.names.broker_listener(group, ordinal, &listener.name);
+    let service = BrokerService::of_member(desired, group, ordinal, &listener.name);
     let redirect = redirect.filter(|_| can_redirect(listener));
-    let selector = pod_selector(desired, desired.names.broker(group, redirect.unwrap_or(ordinal)));
+    let selection = service.select(desired, redirect.unwrap_or(ordinal));
+    let selector = pod_selector(desired, selection.pod);
 
     let mut annotations = json!({});
     let part = Part::Group(group);
@@ -95,27 +89,25 @@ fn pod_service(
         }
     };
 
-    if redirect.is_some() {
-        annotations[REDIRECTED_SINCE] =
-            json!(redirected_since(desired, &name).unwrap_or(desired.now).to_string());
+    for (key, value) in selection.annotations.as_object().into_iter().flatten() {
+        annotations[key] = value.clone();
     }
-    Some(annotated(desired, part, Kind::Service, &name, annotations, body))
+    Some(annotated(desired, part, Kind::Service, &service.name, annotations, body))
 }
 
 /// Returns the Service that selects the master. While the master is unknown, it keeps its selector and address.
 fn master(desired: &Desired, group: u32) -> Object {
-    let name = desired.names.master_service(group);
-    let before =
-        || ordinal_of(child(desired, Kind::Service, &name)?.json["spec"]["selector"][POD_NAME].as_str()?);
-    let master = desired.master(group).ordinal().or_else(before).unwrap_or(0);
+    let service = BrokerService::of_master(desired, group);
+    let master = desired.master(group).ordinal().or_else(|| service.selected(desired)).unwrap_or(0);
+    let Selection { pod, annotations } = service.select(desired, master);
 
     let Some(internal) = desired.internal() else {
         unreachable!("a validated manifest has a listener named {INTERNAL}")
     };
 
     let ports = both_ports(desired, group, internal).to_vec();
-    let body = cluster_ip(&pod_selector(desired, desired.names.broker(group, master)), ports, false);
-    object(desired, Part::Group(group), Kind::Service, &name, body)
+    let body = cluster_ip(&pod_selector(desired, pod), ports, false);
+    annotated(desired, Part::Group(group), Kind::Service, &service.name, annotations, body)
 }
 
 pub(super) fn pod_selector(desired: &Desired, pod: String) -> BTreeMap<String, String> {

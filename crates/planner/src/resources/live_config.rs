@@ -21,6 +21,7 @@ use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
 use crate::observed::members::child;
 use crate::observed::{GroupMaster, ObservedObject};
+use crate::plan::service_redirect::past_redirects;
 use crate::properties;
 use crate::resources::child::{annotated, object};
 
@@ -42,6 +43,7 @@ const LIVE_FIELDS: &[&str] = &[
 ];
 
 const REVISION: &str = "configRevision";
+pub(crate) const PAST_REDIRECTS: &str = "pastRedirects";
 
 /// Settings by pod.
 type Files = BTreeMap<String, BTreeMap<String, String>>;
@@ -171,6 +173,9 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
         put("brokerPermission", group_topology.permission.to_string());
         if let Some(store) = group_topology.stores.get(&ordinal) {
             put("expectedStoreId", store.clone());
+        }
+        if let Some(periods) = past_redirects(desired, group, group_topology) {
+            put(PAST_REDIRECTS, periods);
         }
     }
 

@@ -19,7 +19,7 @@ pub(super) fn add(desired: &Desired, part: Part, scheduling: &Scheduling, spec: 
         spec["affinity"] = affinity;
     }
 
-    let mut spread = zone_spread(scheduling.zone_spread, &selector);
+    let mut spread = zone_spread(scheduling, &selector);
     spread.extend(scheduling.topology_spread_constraints.iter().map(|constraint| json!(constraint)));
     if !spread.is_empty() {
         spec["topologySpreadConstraints"] = json!(spread);
@@ -111,16 +111,20 @@ fn require_zones(affinity: &mut Value, zones: &[String]) {
     }
 }
 
-fn zone_spread(spread: Spread, selector: &Value) -> Vec<Value> {
-    let unsatisfiable = match spread {
+fn zone_spread(scheduling: &Scheduling, selector: &Value) -> Vec<Value> {
+    let unsatisfiable = match scheduling.zone_spread {
         Spread::Required => "DoNotSchedule",
         Spread::Preferred => "ScheduleAnyway",
         Spread::Disabled => return Vec::new(),
     };
-    vec![json!({
+    let mut constraint = json!({
         "maxSkew": 1,
         "topologyKey": ZONE,
         "whenUnsatisfiable": unsatisfiable,
         "labelSelector": selector,
-    })]
+    });
+    if let Some(zones) = scheduling.min_zones {
+        constraint["minDomains"] = json!(zones);
+    }
+    vec![constraint]
 }

@@ -19,6 +19,7 @@ mod progressing;
 mod ready;
 mod redundant;
 pub(crate) mod security;
+mod zones;
 
 /// Returns all conditions. A condition whose status is unchanged keeps its transition time.
 pub(super) fn conditions(view: &View) -> Vec<Condition> {
@@ -35,6 +36,7 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
 
     let pending = view.pending_change();
     all.extend(pending.map(|waiting| ("ChangePending", state("True", waiting.reason, &waiting.message))));
+    all.extend(view.zone_redundant().map(|condition| (zones::ZONE_REDUNDANT, condition)));
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
     all.extend(view.secured().map(|condition| ("Secured", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));

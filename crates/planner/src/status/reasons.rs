@@ -87,6 +87,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ClaimTerminating",
             "ReplicaOutOfSync",
             "MemberNotReady",
+            "NodeLost",
             "VolumeLost",
             "StoreIdentityMismatch",
             "ListenerWithoutAddress",
@@ -126,6 +127,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ObservationFailed",
         ],
     ),
+    ("ZoneRedundant", &["SpreadOverZones", "SharedZone", "ZonesUnknown"]),
     (
         "ScaleIn",
         &[
@@ -623,6 +625,13 @@ pub const MANUAL: &[Reason] = &[
          other at port 9878.",
     ),
     entry(
+        "NodeLost",
+        "A node is `NotReady`, and its pods have been unavailable for five minutes. Kubernetes does not replace brokers, \
+         controllers and name servers while their node exists.",
+        "Bring the node back. If it will not return, make sure that the machine is off, and run `kubectl delete node NODE`. \
+         See docs/operate/maintenance.md#lost-node.",
+    ),
+    entry(
         "NoGateway",
         "No gateway is ready, so MQTT and AMQP clients cannot connect. Other clients are not affected.",
         "`gantry explain NAME` says why the pods do not run. A new gateway is ready once a name server has answered it.",
@@ -804,6 +813,13 @@ pub const MANUAL: &[Reason] = &[
         "Wait. After three minutes, the conditions name any pod that has not applied the step.",
     ),
     entry(
+        "SharedZone",
+        "More than half of the replicas of a broker group, or of the controllers, run in one zone. The loss of that zone \
+         can stop writes or elections. The cluster is still `Ready`.",
+        "Nothing, if you chose one zone. Otherwise require the spread, and move a pod with its volume. See \
+         docs/operate/failover.md#zones.",
+    ),
+    entry(
         "ShrinkRefused",
         "The manifest requests volumes that are smaller than the existing ones, and volumes cannot shrink.",
         "Revert `brokers.storage.size`. To cancel an expansion that never completed, set the size to any value above \
@@ -821,6 +837,7 @@ pub const MANUAL: &[Reason] = &[
         "The last edit of the manifest cannot be applied. The cluster keeps running with the previous manifest.",
         "Fix what the event names. The condition `SpecAccepted` has the same message.",
     ),
+    entry("SpreadOverZones", "No zone has most replicas of a broker group, or most controllers.", "Nothing."),
     entry(
         "Standby",
         "The cluster follows the archive of another one. It is ready to take over, and serves no clients until then.",
@@ -928,11 +945,12 @@ pub const MANUAL: &[Reason] = &[
     entry("Valid", "No certificate is about to expire.", "Nothing."),
     entry(
         "VolumeLost",
-        "A broker's volume is missing, or empty although it had a store. The broker stays out of service, in case the \
-         data can be restored.",
+        "The volume of a broker or controller is missing, on a node that no longer exists, or empty although it had a \
+         store. The pod stays out of service, in case the data can be restored.",
         "Restore the volume. If that is impossible, `gantry replace-store NAME POD --yes` discards its data: a slave \
          copies from its master. Without controllers, a master starts empty and its messages are lost. \
-         `brokers.storage.onLostVolume: Replace` does so for slaves automatically. See docs/operate/storage.md#replace-a-lost-volume.",
+         `brokers.storage.onLostVolume: Replace` does so automatically for slaves and for a minority of the controllers. \
+         See docs/operate/storage.md#replace-a-lost-volume.",
     ),
     entry(
         "WindowClosed",
@@ -952,6 +970,11 @@ pub const MANUAL: &[Reason] = &[
         "Requests name an existing user but are signed with a wrong password.",
         "Find the user and the address in the `audit` lines of the brokers' logs. Either an application has an old \
          password, or an attacker is guessing passwords.",
+    ),
+    entry(
+        "ZonesUnknown",
+        "The operator may not read nodes, so it does not know the zones of the pods.",
+        "Set `rbac.nodes` in the operator's chart, or compare the pods' nodes yourself.",
     ),
 ];
 
@@ -981,7 +1004,7 @@ kubectl get pods -n gantry-system
 ";
 
 /// The question that each condition addresses, for the troubleshooting page.
-const QUESTIONS: [(&str, &str); 15] = [
+const QUESTIONS: [(&str, &str); 16] = [
     ("SpecAccepted", "Can the manifest be applied?"),
     ("Ready", "Is everything in sync, and does it match the manifest apart from a pending change?"),
     ("Available", "Does every broker group accept messages, and are routes available?"),
@@ -991,6 +1014,10 @@ const QUESTIONS: [(&str, &str); 15] = [
     (
         "Redundant",
         "Does each broker group survive the loss of a replica without losing an acknowledged message?",
+    ),
+    (
+        "ZoneRedundant",
+        "Are the replicas of each broker group, and the controllers, spread over zones? Only if nodes have zones",
     ),
     ("ScaleIn", "Have the surplus broker groups been removed? Only after a scale-in was requested"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),

@@ -12,6 +12,7 @@ use manifest::cluster::status::Condition;
 use crate::desired::Desired;
 use crate::observed::deployments::{ObservedDeployment, deployments};
 use crate::observed::members::{ObservedGroup, ObservedMembers, ObservedWorkload};
+use crate::observed::volumes::VolumeNode;
 use crate::observed::{ObservedPod, ObservedPvc};
 use crate::plan::scale_in::elapsed;
 use crate::plan::volumes::{ExistingVolumes, for_controller_storage};
@@ -20,6 +21,8 @@ use crate::step::{WRITE_FAILED, Waiting};
 
 /// The condition type. Other conditions use it as a reason prefix.
 pub(crate) const STUCK: &str = "Stuck";
+/// Begins the message about a pod whose volume may be lost.
+pub(crate) const VOLUME_NODE_UNKNOWN: &str = "the operator does not know whether the node of the volume";
 /// How long a cause must persist before the cluster is reported as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(60);
 /// Maximum length of a condition reason.
@@ -67,7 +70,9 @@ pub(crate) fn find(desired: &Desired, observed: &ObservedMembers, waiting: &[Wai
             volume(&observed.controllers)
                 .map(|cause| Cause { message: for_controller_storage(&cause.message), ..cause })
         })
-        .or_else(|| workloads().flat_map(|workload| workload.pods.values()).find_map(|pod| does_not_run(pod)))
+        .or_else(|| {
+            workloads().flat_map(|workload| workload.pods.values()).find_map(|pod| of_member(desired, pod))
+        })
         .or_else(|| workloads().find_map(no_pod))
         .or_else(|| deployments(desired).find_map(|observed| of_deployment(&observed)))
 }
@@ -94,6 +99,22 @@ fn no_volume(claim: &ObservedPvc, existing: &ExistingVolumes) -> Option<Cause> {
         _ => return None,
     };
     Some(Cause { reason: "NoVolume", detail: "NoStorageClass".to_owned(), message })
+}
+
+/// Like [`does_not_run`], and says so if the pod's volume may be on a deleted node.
+fn of_member(desired: &Desired, pod: &ObservedPod) -> Option<Cause> {
+    let mut cause = does_not_run(pod)?;
+    let claim = desired.observed.claims.iter().find(|claim| claim.name == pod.claim());
+    if claim.is_some_and(|claim| desired.volume_node(claim) == VolumeNode::Unknown) {
+        // First, because the scheduler's message may be longer than a condition's.
+        cause.message = format!(
+            "{VOLUME_NODE_UNKNOWN} of {} still exists, and replaces nothing: it needs to read nodes and \
+             PersistentVolumes (rbac.nodes and rbac.storage of its chart); {}",
+            pod.claim(),
+            cause.message
+        );
+    }
+    Some(cause)
 }
 
 fn does_not_run(pod: &ObservedPod) -> Option<Cause> {

@@ -1195,7 +1195,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: cc53be9470721b6d
+    gantry.rs/intent-hash: 17c01c47ea130a9a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -1226,7 +1226,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 82cd9c2b4eda93be
+        gantry.rs/template-hash: e395a3039847d4b0
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
@@ -1345,8 +1345,9 @@ spec:
             gantry.rs/cluster: orders
             gantry.rs/component: namesrv
         maxSkew: 1
+        minDomains: 3
         topologyKey: topology.kubernetes.io/zone
-        whenUnsatisfiable: ScheduleAnyway
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-namesrv-38badf50
@@ -1545,7 +1546,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: b00c1bba74bd8d12
+    gantry.rs/intent-hash: e3f124cda81888dc
     gantry.rs/requested: "{\"size\":\"2Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: controller
@@ -1579,7 +1580,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: fc3fd2d1ae888a0d
+        gantry.rs/template-hash: c7899a51a593a6db
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: orders
@@ -1707,8 +1708,9 @@ spec:
             gantry.rs/cluster: orders
             gantry.rs/component: controller
         maxSkew: 1
+        minDomains: 3
         topologyKey: topology.kubernetes.io/zone
-        whenUnsatisfiable: ScheduleAnyway
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-controller-a2be5a65
@@ -1952,7 +1954,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 895518f97df7b8b0
+    gantry.rs/intent-hash: 592080f3ad19c3cb
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1989,7 +1991,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 5896441193d28d29
+        gantry.rs/template-hash: b3740177596d436d
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2144,8 +2146,9 @@ spec:
             gantry.rs/component: broker
             gantry.rs/group: "0"
         maxSkew: 1
+        minDomains: 3
         topologyKey: topology.kubernetes.io/zone
-        whenUnsatisfiable: ScheduleAnyway
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-broker-0-2a5b0ee2
@@ -2390,7 +2393,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6cfa6ba9ee4f3499
+    gantry.rs/intent-hash: 913b2cb0cab018eb
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -2427,7 +2430,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 91ae8000a60ae487
+        gantry.rs/template-hash: 9c857551f84be7f5
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2582,8 +2585,9 @@ spec:
             gantry.rs/component: broker
             gantry.rs/group: "1"
         maxSkew: 1
+        minDomains: 3
         topologyKey: topology.kubernetes.io/zone
-        whenUnsatisfiable: ScheduleAnyway
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-broker-1-b4e16aae
@@ -2828,7 +2832,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: cd1e580e62cef4fd
+    gantry.rs/intent-hash: d38b7e45581e9378
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -2865,7 +2869,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 7328f150246fe771
+        gantry.rs/template-hash: 7ba51f050eab1b41
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -3020,8 +3024,9 @@ spec:
             gantry.rs/component: broker
             gantry.rs/group: "2"
         maxSkew: 1
+        minDomains: 3
         topologyKey: topology.kubernetes.io/zone
-        whenUnsatisfiable: ScheduleAnyway
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-broker-2-f151737f

@@ -532,6 +532,7 @@ fn every_field_is_covered() {
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
             // Zones require a second field to change as well. The golden files cover them.
             || leaf.ends_with("scheduling.zones")
+            || leaf.ends_with("scheduling.minZones")
             || leaf == "listeners"
     };
     let uncovered: Vec<&String> = leaves.iter().filter(|leaf| !known(leaf)).collect();

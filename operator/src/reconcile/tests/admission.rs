@@ -22,7 +22,7 @@ fn admit(fixture: &Fixture, admission: Option<fn(&mut Value)>) {
 
 async fn reconcile(fixture: &Fixture, key: &ClusterKey, times: usize) {
     for _ in 0..times {
-        fixture.reconciler.run_once(key).await;
+        fixture.run_once(key).await;
         tokio::time::advance(Duration::from_secs(2)).await;
     }
 }

@@ -6,11 +6,12 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::labels::{
-    DESIRED_STATE_HASH, NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT, REQUESTED, SECRET_CONTENTS,
-    TEMPLATE_HASH,
+    DESIRED_STATE_HASH, LAST_REDIRECT, NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT, REQUESTED,
+    SECRET_CONTENTS, SELECTED, TEMPLATE_HASH,
 };
 use crate::object::{ObjectRef, is_empty};
 use crate::observed::ObservedObject;
+use crate::resources::live_config::PAST_REDIRECTS;
 use crate::{properties, same_quantity};
 
 type Objects = BTreeMap<ObjectRef, ObservedObject>;
@@ -45,7 +46,9 @@ pub struct PathChange {
 }
 
 /// Annotations that are derived from the rest of the object or from the time. They are not reported.
-const IGNORED_ANNOTATIONS: [&str; 6] = [
+const IGNORED_ANNOTATIONS: [&str; 8] = [
+    LAST_REDIRECT,
+    SELECTED,
     REQUESTED,
     SECRET_CONTENTS,
     DESIRED_STATE_HASH,
@@ -53,8 +56,8 @@ const IGNORED_ANNOTATIONS: [&str; 6] = [
     PERMISSION_CHANGED_AT,
     NAME_SERVERS_CHANGED_AT,
 ];
-/// A derived setting that is not reported.
-const REVISION: &str = "configRevision";
+/// Derived settings that are not reported.
+const IGNORED_SETTINGS: [&str; 2] = ["configRevision", PAST_REDIRECTS];
 
 /// Returns the differences between two sets of objects. Kubernetes adds many fields of its own, so a removed field is
 /// reported only if it is in `owned`, the fields that the operator wrote.
@@ -149,7 +152,10 @@ fn diff_settings(path: &str, before: &str, after: &str, paths: &mut Vec<PathChan
     let after = properties::read(after).unwrap_or_default();
 
     let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    for key in keys.into_iter().filter(|key| *key != REVISION && before.get(*key) != after.get(*key)) {
+    for key in keys
+        .into_iter()
+        .filter(|key| !IGNORED_SETTINGS.contains(&key.as_str()) && before.get(*key) != after.get(*key))
+    {
         let value =
             |settings: &BTreeMap<String, String>| settings.get(key).map(|text| Value::from(text.as_str()));
         paths.push(PathChange {

@@ -31,7 +31,8 @@ impl View<'_, '_> {
         }
 
         let cannot_elect = cannot_elect(self.desired, self.observed_members, &self.outcome.raft);
-        if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
+        if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused", "NodeLost"]))
+        {
             return state("True", waiting.reason, waiting.message.clone());
         }
 
@@ -111,7 +112,13 @@ impl View<'_, '_> {
     fn terminating_claim(&self) -> Option<&ObservedPvc> {
         let members = self.observed_members;
         members.groups.values().chain([&members.controllers]).find_map(|group| {
-            let runs = |ordinal: &u32| group.workload.pods.get(ordinal).is_some_and(|pod| !pod.terminating);
+            let runs = |ordinal: &u32| {
+                group
+                    .workload
+                    .pods
+                    .get(ordinal)
+                    .is_some_and(|pod| !pod.terminating && !pod.is_unschedulable())
+            };
             let mut claims = group.claims.iter();
             claims
                 .find(|(ordinal, claim)| claim.deleting && !claim.lost && !claim.unbound && runs(ordinal))

@@ -16,6 +16,10 @@ use planner::observed::{
 use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
 use serde_json::{Value, json};
 
+mod lost_nodes;
+mod redirects;
+mod zones;
+
 const NOTHING: [&str; 0] = [];
 
 #[test]

@@ -121,6 +121,7 @@ fn converged_cluster_needs_no_writes_including_status() {
             "Degraded=False AsExpected",
             "Redundant=False AsyncReplication",
             "StorageResized=True Matches",
+            "ZoneRedundant=False SharedZone",
         ]
     );
 }
@@ -713,7 +714,7 @@ fn lost_pvc_is_deleted_only_when_replacement_is_requested() {
     request_replacement(&mut world, "mq-broker-0-1");
     let plan = world.live_plan();
     let reasons: Vec<&str> = plan.steps.iter().map(|step| step.reason.as_str()).collect();
-    assert_eq!(reasons, ["the volume of claim data-mq-broker-0-1 is gone and its data is discarded"]);
+    assert_eq!(reasons, ["the volume of claim data-mq-broker-0-1 is gone; its data is discarded"]);
 }
 
 #[test]
@@ -1188,6 +1189,7 @@ fn listener_without_an_address_is_reported_with_a_remedy() {
         TWO_BY_TWO.replace("  brokers:", &format!("  listeners: [{internal}, {listener}]\n  brokers:"))
     };
     let node = |external: Option<&str>| ObservedNode {
+        aliases: [].into(),
         cordoned: false,
         not_ready: false,
         external_ip: external.map(str::to_owned),
