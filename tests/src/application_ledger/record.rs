@@ -126,6 +126,41 @@ impl<'a> Record<'a> {
     }
 }
 
+/// Returns the lines of a record's text from a time on, without parsing the earlier ones.
+pub fn since(text: &str, time: Duration) -> &str {
+    let recent =
+        text.split_inclusive('\n').rev().take_while(|line| time_of(line).is_none_or(|at| at >= time));
+    &text[text.len() - recent.map(str::len).sum::<usize>()..]
+}
+
+/// Adds the deliveries of a second process on the same machine to a record's text, in the order of their times.
+pub fn merge(first: &str, second: &str) -> String {
+    let is_complete = |line: &&str| line.ends_with('\n');
+    let is_delivery = |line: &&str| matches!(line.split(' ').nth(1), Some("consumed" | "failed"));
+    let mut deliveries = second.split_inclusive('\n').filter(is_complete).filter(is_delivery).peekable();
+
+    let mut merged = String::new();
+    let mut added = 0;
+    for line in first.split_inclusive('\n').filter(is_complete) {
+        while let Some(delivery) = deliveries.next_if(|delivery| time_of(delivery) < time_of(line)) {
+            merged.push_str(delivery);
+            added += 1;
+        }
+
+        match parse_line(line.trim_end()) {
+            Some(Line { time, entry: Entry::End { lines }, .. }) => {
+                merged.push_str(&format!("{} end {}\n", time.as_millis(), lines + added));
+            }
+            _ => merged.push_str(line),
+        }
+    }
+    merged
+}
+
+fn time_of(line: &str) -> Option<Duration> {
+    Some(Duration::from_millis(line.split_once(' ')?.0.parse().ok()?))
+}
+
 fn parse_line(line: &str) -> Option<Line<'_>> {
     let (time_ms, text) = line.split_once(' ')?;
     let time = Duration::from_millis(time_ms.parse().ok()?);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use testkit::wait::{DEADLINE, poll};
 
 use super::checker::check;
-use super::record::Record;
+use super::record::{self, Record};
 use super::report::{Finding, Repeats};
 use crate::command::built_suite;
 use crate::process::KillOnDrop;
@@ -36,6 +36,7 @@ pub struct Addresses {
 /// A running application.
 pub struct Workload {
     process: KillOnDrop,
+    second: Option<KillOnDrop>,
     dir: PathBuf,
 }
 
@@ -56,15 +57,32 @@ pub fn local_command(addresses: &Addresses, interval: Duration, dir: &Path) -> C
 impl Workload {
     /// Starts the application on a cluster that it has not run on, and waits until its producers send. The record and
     /// the report go into `dir`.
-    pub fn start(mut command: Command, dir: &Path) -> Workload {
-        let create = |name| File::create(dir.join(name)).expect("the test directory is writable");
-        command.stdin(Stdio::piped()).stdout(create("record")).stderr(create("workload.log"));
-        let process = KillOnDrop(command.spawn().expect("the workload starts"));
+    pub fn start(command: Command, dir: &Path) -> Workload {
+        let process = spawn(command, &dir.join("record"), &dir.join("workload.log"));
 
-        let mut workload = Workload { process, dir: dir.to_owned() };
+        let mut workload = Workload { process, second: None, dir: dir.to_owned() };
         workload
             .wait_for_record("every consumer group to read every queue", |text| text.contains(" start\n"));
         workload
+    }
+
+    /// Starts a second process that has only consumers. Its deliveries count as part of the record.
+    pub fn start_second(&mut self, command: Command) {
+        self.second = Some(spawn(command, &self.dir.join("second-record"), &self.dir.join("second.log")));
+    }
+
+    /// Returns the text of the record from a time since 1970 on.
+    pub fn record_since(&self, time: Duration) -> String {
+        let first = self.first_record_since(time);
+        if self.second.is_none() {
+            return first;
+        }
+        record::merge(&first, record::since(&self.read("second-record"), time))
+    }
+
+    /// Returns the same without the deliveries of the second process.
+    pub fn first_record_since(&self, time: Duration) -> String {
+        record::since(&self.read("record"), time).to_owned()
     }
 
     /// Begins to close the consumer of a group.
@@ -156,7 +174,17 @@ impl Workload {
     }
 
     fn read_record(&self) -> String {
-        // The last line may end within a character.
-        String::from_utf8_lossy(&fs::read(self.dir.join("record")).expect("the record exists")).into_owned()
+        self.record_since(Duration::ZERO)
     }
+
+    fn read(&self, file: &str) -> String {
+        // The last line may end within a character.
+        String::from_utf8_lossy(&fs::read(self.dir.join(file)).expect("the record exists")).into_owned()
+    }
+}
+
+fn spawn(mut command: Command, record: &Path, log: &Path) -> KillOnDrop {
+    let create = |path| File::create(path).expect("the test directory is writable");
+    command.stdin(Stdio::piped()).stdout(create(record)).stderr(create(log));
+    KillOnDrop(command.spawn().expect("the workload starts"))
 }

@@ -1,6 +1,7 @@
 //! Injects each violation into a clean record.
 
 use super::*;
+use crate::application_ledger::record::{merge, since};
 use crate::application_ledger::report::Repeats;
 
 /// Lines are 10 ms apart, but a `note wait` comes a second after the line before it.
@@ -194,6 +195,21 @@ fn a_record_that_proves_nothing_fails() {
     for (text, expected) in cases {
         assert_eq!(failures(&text, Repeats::Allowed), [expected]);
     }
+}
+
+#[test]
+fn a_delivery_to_a_second_process_counts_at_its_time() {
+    let first = edited("consumed c second b/1@1", "");
+    let with_second_at = |time_ms| merge(&first, &format!("1 start\n{time_ms} consumed c second b/1@1\n"));
+
+    assert_eq!(failures(&with_second_at(155), Repeats::Forbidden), [""; 0]);
+    assert_eq!(failures(&with_second_at(145), Repeats::Forbidden), ["c: 1 reordered"]);
+}
+
+#[test]
+fn the_end_of_a_record_is_found_despite_an_unfinished_line() {
+    let time = std::time::Duration::from_millis(200);
+    assert_eq!(since("100 start\n200 stop\n30", time), "200 stop\n30");
 }
 
 #[test]

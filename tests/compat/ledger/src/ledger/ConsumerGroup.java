@@ -26,6 +26,7 @@ final class ConsumerGroup {
     private final List<Sdk> sdks;
     private final Set<String> probes = ConcurrentHashMap.newKeySet();
     private final Set<String> failedOnce = ConcurrentHashMap.newKeySet();
+    private volatile boolean failsSome = true;
     /** Owns the fields below. Closing a consumer can take half a minute, which must not delay other commands. */
     private final ExecutorService lifecycle = Executors.newSingleThreadExecutor();
     private int switches;
@@ -36,6 +37,12 @@ final class ConsumerGroup {
         this.topic = topic;
         this.sdks = List.of(sdks);
         Journal.write("consumer", name, topic.title);
+    }
+
+    /** Makes the application process every message successfully. */
+    ConsumerGroup withoutFailures() {
+        failsSome = false;
+        return this;
     }
 
     void goOnline() {
@@ -59,13 +66,18 @@ final class ConsumerGroup {
         return Duration.ofSeconds(topic == Topic.ORDERED ? 1 : 2);
     }
 
+    /** Returns the time between two receives of a simple consumer. It lets a message that fails have others behind it in its batch. */
+    Duration receivePause() {
+        return Duration.ofMillis(failsSome ? 200 : 40);
+    }
+
     boolean hasReceived(String probe) {
         return probes.contains(probe);
     }
 
     /** Processes a message, and returns whether that succeeded. */
     boolean process(String id, String place) {
-        if (id.startsWith(Setup.PROBE) || !fails(id)) {
+        if (id.startsWith(Setup.PROBE) || !failsSome || !fails(id)) {
             accept(id, place);
             return true;
         }

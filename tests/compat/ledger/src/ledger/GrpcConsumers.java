@@ -23,8 +23,6 @@ record GrpcConsumers(Addresses addresses) {
     private static final Duration AWAIT = Duration.ofSeconds(5);
     private static final Duration INVISIBLE = Duration.ofSeconds(15);
     private static final int BATCH = 32;
-    /** Lets messages accumulate, so that a message that fails has others behind it in its batch. */
-    private static final long RECEIVE_PAUSE_MS = 200;
 
     static String id(MessageView message) {
         return StandardCharsets.UTF_8.decode(message.getBody()).toString();
@@ -51,7 +49,7 @@ record GrpcConsumers(Addresses addresses) {
         Tasks.Task stopReceiving = Tasks.repeat(group.name, () -> {
             List<MessageView> messages = Tasks.retry(group.name, () -> consumer.receive(BATCH, INVISIBLE));
             respond(consumer, group, process(group, messages));
-            Thread.sleep(RECEIVE_PAUSE_MS);
+            Thread.sleep(group.receivePause().toMillis());
         });
         return () -> {
             stopReceiving.run();

@@ -19,17 +19,25 @@ final class GrpcProducers {
     private GrpcProducers() { }
 
     static List<Sender> create(Addresses addresses) throws InterruptedException {
-        Producer producer = Tasks.retry("setup", () -> SDK.newProducerBuilder()
+        Producer producer = start(addresses);
+
+        return List.of(
+            plain("grpc", producer),
+            Sender.sync("grpc-fifo", Sender.Kind.ORDERED,
+                message -> producer.send(builder(Topic.ORDERED, message).setMessageGroup(message.key()).build())),
+            Sender.sync("grpc-transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(producer, message)));
+    }
+
+    static Producer start(Addresses addresses) throws InterruptedException {
+        return Tasks.retry("setup", () -> SDK.newProducerBuilder()
             .setClientConfiguration(addresses.grpc())
             .setTopics(Topic.PLAIN.title, Topic.ORDERED.title)
             .setTransactionChecker(GrpcProducers::check)
             .build());
+    }
 
-        return List.of(
-            Sender.sync("grpc", Sender.Kind.PLAIN, message -> producer.send(builder(Topic.PLAIN, message).build())),
-            Sender.sync("grpc-fifo", Sender.Kind.ORDERED,
-                message -> producer.send(builder(Topic.ORDERED, message).setMessageGroup(message.key()).build())),
-            Sender.sync("grpc-transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(producer, message)));
+    static Sender plain(String name, Producer producer) {
+        return Sender.sync(name, Sender.Kind.PLAIN, message -> producer.send(builder(Topic.PLAIN, message).build()));
     }
 
     private static MessageBuilder builder(Topic topic, Sender.Outgoing message) {

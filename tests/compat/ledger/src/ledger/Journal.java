@@ -5,18 +5,19 @@ import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 
 /** Writes the record, whose format is in tests/src/application_ledger/record.rs. */
 final class Journal {
     private static final FileOutputStream OUTPUT = new FileOutputStream(FileDescriptor.out);
-    /** Times can be compared with the servers' logs, but do not follow a wall clock that jumps. */
-    private static final long ORIGIN_MS = System.currentTimeMillis() - System.nanoTime() / 1_000_000;
+    /** Times can be compared with the servers' logs and with other records, but do not follow a wall clock that jumps. */
+    private static final Instant ORIGIN = Instant.now().minusNanos(System.nanoTime());
     private static long lines;
 
     private Journal() { }
 
     static synchronized void write(String... words) {
-        long timeMs = ORIGIN_MS + System.nanoTime() / 1_000_000;
+        long timeMs = ORIGIN.plusNanos(System.nanoTime()).toEpochMilli();
         String line = timeMs + " " + String.join(" ", words).replaceAll("\\s+", " ") + "\n";
         try {
             OUTPUT.write(line.getBytes(StandardCharsets.UTF_8));

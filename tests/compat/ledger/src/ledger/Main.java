@@ -11,6 +11,7 @@ import java.util.Map;
 /**
  * An application with every kind of official Java client. It writes what they do to standard output, and judges nothing.
  * Arguments: the name servers, the proxy's endpoints, and the mean time in ms between two messages of a producer.
+ * They may be followed by a time in ms and the names of {@link NamedClients}, which then start that far apart instead.
  * Each line of input is a command, and the end of input ends the record.
  *
  * <pre>
@@ -22,6 +23,10 @@ import java.util.Map;
  * </pre>
  */
 public final class Main {
+    private static final int QUEUES = 4;
+    /** Ordered messages of one key come in bursts, so that they are in flight together. */
+    private static final int BURST = 3;
+
     private final Addresses addresses;
     private final Map<String, ConsumerGroup> groups = new LinkedHashMap<>();
     private final List<Sender> senders = new ArrayList<>();
@@ -36,7 +41,12 @@ public final class Main {
 
         Tasks.runOrExit(() -> {
             Main main = new Main(new Addresses(arguments[0], arguments[1]));
-            main.start(Long.parseLong(arguments[2]));
+            long intervalMs = Long.parseLong(arguments[2]);
+            if (arguments.length == 3) {
+                main.startAll(intervalMs);
+            } else {
+                main.startNamed(intervalMs, Long.parseLong(arguments[3]), List.of(arguments).subList(4, arguments.length));
+            }
 
             BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
             for (String line = input.readLine(); line != null; line = input.readLine()) {
@@ -46,7 +56,7 @@ public final class Main {
         });
     }
 
-    private void start(long intervalMs) throws Exception {
+    private void startAll(long intervalMs) throws Exception {
         RemotingConsumers remoting = new RemotingConsumers(addresses);
         GrpcConsumers grpc = new GrpcConsumers(addresses);
         add(new ConsumerGroup("push", Topic.PLAIN, remoting::push));
@@ -62,14 +72,39 @@ public final class Main {
         add(new ConsumerGroup("switch-from-push", Topic.PLAIN, remoting::push, grpc::push));
         add(new ConsumerGroup("switch-from-grpc", Topic.PLAIN, grpc::push, remoting::push));
 
-        Setup.createTopicsAndGroups(addresses, groups.values());
+        Setup.createTopicsAndGroups(addresses, groups.values(), QUEUES);
         groups.values().forEach(ConsumerGroup::goOnline);
         senders.addAll(RemotingProducers.create(addresses));
         senders.addAll(GrpcProducers.create(addresses));
         Setup.awaitConsumers(addresses, groups.values());
 
         Journal.write("start");
-        senders.forEach(sender -> sender.start(intervalMs));
+        senders.forEach(sender -> sender.start(intervalMs, BURST));
+    }
+
+    /** Without a producer, the consumers join the groups of another process, which has set up the cluster. */
+    private void startNamed(long intervalMs, long apartMs, List<String> names) throws Exception {
+        NamedClients clients = new NamedClients(addresses);
+        names.forEach(name -> clients.consumer(name).ifPresent(this::add));
+        boolean hasProducers = groups.size() < names.size();
+        if (hasProducers) {
+            Setup.createTopicsAndGroups(addresses, groups.values(), NamedClients.QUEUES);
+        }
+
+        for (String name : names) {
+            if (groups.containsKey(name)) {
+                groups.get(name).goOnline();
+            } else {
+                senders.add(clients.producer(name));
+            }
+            Thread.sleep(apartMs);
+        }
+        if (hasProducers) {
+            Setup.awaitConsumers(addresses, groups.values());
+        }
+
+        Journal.write("start");
+        senders.forEach(sender -> sender.start(intervalMs, NamedClients.BURST));
     }
 
     private void add(ConsumerGroup group) {

@@ -24,9 +24,7 @@ final class RemotingProducers {
     private RemotingProducers() { }
 
     static List<Sender> create(Addresses addresses) throws MQClientException {
-        DefaultMQProducer producer = new DefaultMQProducer("ledger");
-        producer.setNamesrvAddr(addresses.nameServers());
-        producer.start();
+        DefaultMQProducer producer = start("ledger", addresses);
 
         TransactionMQProducer transactional = new TransactionMQProducer("ledger-transactions");
         transactional.setNamesrvAddr(addresses.nameServers());
@@ -34,11 +32,30 @@ final class RemotingProducers {
         transactional.start();
 
         return List.of(
-            Sender.sync("sync", Sender.Kind.PLAIN, message -> requireOk(producer.send(plain(message)))),
-            Sender.async("async", message -> sendAsync(producer, message)),
-            Sender.sync("ordered", Sender.Kind.ORDERED, message -> sendOrdered(producer, message)),
+            sync("sync", producer),
+            async("async", producer),
+            ordered("ordered", producer),
             Sender.sync("delayed", Sender.Kind.PLAIN, message -> sendDelayed(producer, message)),
             Sender.sync("transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(transactional, message)));
+    }
+
+    static DefaultMQProducer start(String group, Addresses addresses) throws MQClientException {
+        DefaultMQProducer producer = new DefaultMQProducer(group);
+        producer.setNamesrvAddr(addresses.nameServers());
+        producer.start();
+        return producer;
+    }
+
+    static Sender sync(String name, DefaultMQProducer producer) {
+        return Sender.sync(name, Sender.Kind.PLAIN, message -> requireOk(producer.send(plain(message))));
+    }
+
+    static Sender async(String name, DefaultMQProducer producer) {
+        return Sender.async(name, message -> sendAsync(producer, message));
+    }
+
+    static Sender ordered(String name, DefaultMQProducer producer) {
+        return Sender.sync(name, Sender.Kind.ORDERED, message -> sendOrdered(producer, message));
     }
 
     private static Message plain(Sender.Outgoing message) {

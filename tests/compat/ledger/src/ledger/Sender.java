@@ -9,8 +9,6 @@ import java.util.concurrent.ThreadLocalRandom;
 final class Sender {
     private static final long RETRY_PAUSE_MS = 200;
     private static final int KEYS = 8;
-    /** Ordered messages of one key come in bursts, so that they are in flight together. */
-    private static final int BURST = 3;
 
     enum Kind { PLAIN, ORDERED, TRANSACTION }
 
@@ -37,6 +35,7 @@ final class Sender {
     private final Phaser pending = new Phaser(1);
     private volatile boolean isStopped;
     private long intervalMs;
+    private int burst;
     private Thread thread;
 
     private Sender(String name, Kind kind, AsyncCall call) {
@@ -57,11 +56,13 @@ final class Sender {
         return new Sender(name, Kind.PLAIN, call);
     }
 
-    void start(long intervalMs) {
+    /** Starts to send. An ordered producer sends {@code burst} messages of one key without a pause. */
+    void start(long intervalMs, int burst) {
         this.intervalMs = intervalMs;
+        this.burst = burst;
         thread = Tasks.spawn(name, () -> {
             for (int number = 0; !isStopped; number++) {
-                send(new Outgoing(name + "/" + number, number, name + "-" + number / BURST % KEYS));
+                send(new Outgoing(name + "/" + number, number, name + "-" + number / burst % KEYS));
             }
         });
     }
@@ -93,8 +94,8 @@ final class Sender {
             Thread.sleep(RETRY_PAUSE_MS);
         }
 
-        if (message.number() % BURST == BURST - 1) {
-            pause(BURST);
+        if (message.number() % burst == burst - 1) {
+            pause(burst);
         }
     }
 

@@ -18,13 +18,12 @@ import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 final class Setup {
     /** The start of the body of a message that only shows that a queue is being read. */
     static final String PROBE = "probe/";
-    private static final int QUEUES = 4;
     private static final int READ_AND_WRITE = 6;
     private static final long ADMIN_TIMEOUT_MS = 30_000;
 
     private Setup() { }
 
-    static void createTopicsAndGroups(Addresses addresses, Collection<ConsumerGroup> groups) throws Exception {
+    static void createTopicsAndGroups(Addresses addresses, Collection<ConsumerGroup> groups, int queues) throws Exception {
         DefaultMQAdminExt admin = new DefaultMQAdminExt(ADMIN_TIMEOUT_MS);
         admin.setNamesrvAddr(addresses.nameServers());
         admin.start();
@@ -33,7 +32,7 @@ final class Setup {
         for (BrokerData broker : brokers) {
             String master = broker.getBrokerAddrs().get(0L);
             for (Topic topic : Topic.values()) {
-                admin.createAndUpdateTopicConfig(master, config(topic));
+                admin.createAndUpdateTopicConfig(master, config(topic, queues));
             }
             for (ConsumerGroup group : groups) {
                 admin.createAndUpdateSubscriptionGroupConfig(master, config(group));
@@ -75,8 +74,8 @@ final class Setup {
         return sent;
     }
 
-    private static TopicConfig config(Topic topic) {
-        TopicConfig config = new TopicConfig(topic.title, QUEUES, QUEUES, READ_AND_WRITE);
+    private static TopicConfig config(Topic topic, int queues) {
+        TopicConfig config = new TopicConfig(topic.title, queues, queues, READ_AND_WRITE);
         config.setAttributes(Map.of("+message.type", topic.messageType));
         return config;
     }
