@@ -32,6 +32,7 @@ jobs:
           - chaos PART=compat
           - chaos PART=e2e
           - chaos PART=e2e-release
+          - chaos PART=pauses
     runs-on: ubuntu-latest
     timeout-minutes: 360
     # ci.yml explains these options.

@@ -1,10 +1,11 @@
 //! Prints diagnostics after a failed scenario, removes leftover namespaces, and collects errors from the operator's
 //! log.
 
+use std::path::Path;
 use std::time::Duration;
 
 use crate::install::SYSTEM;
-use crate::kube::{Kube, until};
+use crate::kube::{Kube, script, until};
 
 /// Prints what helps to understand a failed scenario.
 pub fn describe(kube: &Kube, namespace: &str) {
@@ -26,6 +27,22 @@ pub fn describe(kube: &Kube, namespace: &str) {
         let text = log.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
         println!("--- end of the log of {pod}\n{text}");
     }
+}
+
+/// Saves a namespace's objects and events, and the whole logs of its pods and of the operator, in `dir`.
+pub fn save(kube: &Kube, namespace: &str, dir: &Path) {
+    let kinds = "rocketmqclusters,pods,services,endpointslices,events";
+    let output = kube.kubectl().args(["get", kinds, "-o", "yaml", "-n", namespace]).output();
+    let objects = output.map(|output| output.stdout).unwrap_or_default();
+    std::fs::write(dir.join("objects.yaml"), objects).expect("the directory is writable");
+
+    copy_logs(namespace, dir);
+    copy_logs(SYSTEM, dir);
+}
+
+/// Copies the logs of a namespace's pods into `dir`. Those of a pod that is deleted meanwhile are left out.
+pub fn copy_logs(namespace: &str, dir: &Path) {
+    let _ = script().args(["logs", namespace]).arg(dir.join("pods")).output();
 }
 
 /// Removes what an earlier run left.

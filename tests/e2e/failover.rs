@@ -147,7 +147,7 @@ fn cut_off(cluster: &Cluster<'_>, load: &Load) {
 }
 
 /// Makes a member master with the switchover annotation, repeating the request if an election intervenes.
-fn switch_master_to(cluster: &Cluster<'_>, to: u32) {
+pub fn switch_master_to(cluster: &Cluster<'_>, to: u32) {
     let Cluster { kube, namespace, name, .. } = cluster;
     let mut requested_epoch = None;
     until(&format!("member {to} is the master"), LONG, || {

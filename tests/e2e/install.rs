@@ -1,4 +1,4 @@
-//! Sets up images, three nodes and the operator before the first scenario, and tears them down afterwards.
+//! Sets up images, the nodes and the operator before the first scenario, and tears them down afterwards.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -31,13 +31,15 @@ const IMAGES: &[&str] = &[
 ];
 
 /// Builds the images, starts the nodes and installs the operator; with `keep`, all of it stays.
-pub fn up(keep: bool) -> (Kube, Teardown) {
+pub fn up(nodes: u32, keep: bool) -> (Kube, Teardown) {
     let down = Teardown::new(keep);
     if std::env::var_os("E2E_AS_IS").is_some() {
         return (Kube::connect(), down);
     }
     let images = timed("images", images);
-    timed("nodes", || println!("{}", run(script().args(["up", "3"]).env("KUBE_OWNER", down.owner())).trim()));
+    timed("nodes", || {
+        println!("{}", run(script().args(["up", &nodes.to_string()]).env("KUBE_OWNER", down.owner())).trim())
+    });
     let kube = Kube::connect();
     std::thread::scope(|scope| {
         scope.spawn(|| timed("volumes", || kube.volumes()));

@@ -151,10 +151,26 @@ impl Kube {
 
     /// Takes a node off the network; it is connected again when the value is dropped.
     pub fn without_node(&self, number: u32) -> Outage {
-        Outage::begin(
-            ["node".to_owned(), number.to_string(), "down".to_owned()],
-            ["node".to_owned(), number.to_string(), "up".to_owned()],
-        )
+        Outage::begin(&format!("node {number} down"), &format!("node {number} up"))
+    }
+
+    /// Silently drops a node's packets until the outage is dropped. Also returns when that began, since 1970.
+    pub fn drop_packets(&self, number: u32) -> (Outage, Duration) {
+        let printed = run(script().args(["node", &number.to_string(), "drop"]));
+        let outage = Outage { back: format!("node {number} pass") };
+        (outage, Duration::from_millis(printed.trim().parse().expect("kube prints the time")))
+    }
+
+    /// Drops what a pod on this node sends to name servers, until the value is dropped.
+    pub fn without_name_servers(&self, node: u32, pod_ip: &str) -> Outage {
+        let rule = format!("PREROUTING -s {pod_ip} -p tcp --dport 9876 -j DROP");
+        let command = |action| format!("in {node} iptables --wait -t raw {action} {rule}");
+        Outage::begin(&command("-I"), &command("-D"))
+    }
+
+    /// Leaves all DNS queries without a response, until the value is dropped.
+    pub fn without_dns(&self) -> Outage {
+        Outage::begin("dns stop", "dns start")
     }
 
     /// Keeps new pods away from a node.
@@ -163,9 +179,15 @@ impl Kube {
         Cordon { kube: self, node: node.to_owned() }
     }
 
+    /// Keeps new pods away from space-separated nodes until the value is dropped, without announcing a drain.
+    pub fn taint(&self, nodes: &str) -> Outage {
+        let command = format!("kubectl taint nodes {nodes} gantry-kube/reserved:NoSchedule");
+        Outage::begin(&command, &format!("{command}-"))
+    }
+
     /// Stops the API server; it is started again when the value is dropped.
     pub fn without_api(&self) -> Outage {
-        Outage::begin(["api", "stop"].map(str::to_owned), ["api", "start"].map(str::to_owned))
+        Outage::begin("api stop", "api start")
     }
 
     /// Kills the process of a pod's only container, as seen from the host.
@@ -191,22 +213,23 @@ impl Drop for Cordon<'_> {
     }
 }
 
-/// An outage of a node or the API server, which ends when this is dropped.
+/// An outage of a node, the API server or another service, which ends when this is dropped.
 pub struct Outage {
-    back: Vec<String>,
+    /// The arguments of `kube` that end it.
+    back: String,
 }
 
 impl Outage {
-    fn begin<const N: usize>(take: [String; N], back: [String; N]) -> Outage {
-        let away = Outage { back: back.to_vec() };
-        run(script().args(take));
+    fn begin(take: &str, back: &str) -> Outage {
+        let away = Outage { back: back.to_owned() };
+        run(script().args(take.split(' ')));
         away
     }
 }
 
 impl Drop for Outage {
     fn drop(&mut self) {
-        let back = script().args(&self.back).status();
+        let back = script().args(self.back.split(' ')).stdout(Stdio::null()).status();
         assert!(
             back.is_ok_and(|status| status.success()) || std::thread::panicking(),
             "kube {:?} failed",

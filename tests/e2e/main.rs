@@ -25,6 +25,7 @@ mod kube;
 mod leftovers;
 mod lifecycle;
 mod load;
+mod lost_node;
 mod migrate;
 mod operators;
 mod orphans;
@@ -40,6 +41,7 @@ mod tools;
 mod upgrade;
 mod volumes;
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::{Mutex, OnceLock};
@@ -89,14 +91,19 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "operators", round: 3, run: operators::two },
     Scenario { name: "drains", round: 3, run: drains::drains },
     Scenario { name: "failover", round: 4, run: failover::failover },
-    Scenario { name: "migrate", round: 5, run: migrate::migrate },
-    Scenario { name: "takeover", round: 5, run: takeover::takeover },
-    Scenario { name: "production", round: 6, run: production::production },
-    Scenario { name: "upgrade", round: 7, run: upgrade::upgrade },
+    Scenario { name: "lost-node", round: 5, run: lost_node::short },
+    Scenario { name: "migrate", round: 6, run: migrate::migrate },
+    Scenario { name: "takeover", round: 6, run: takeover::takeover },
+    Scenario { name: "production", round: 7, run: production::production },
+    Scenario { name: "upgrade", round: 8, run: upgrade::upgrade },
+    Scenario { name: PAUSES, round: 9, run: lost_node::table },
 ];
 
 /// Too long for every run: `E2E` has to name them.
-const ON_REQUEST: &[&str] = &["migrate", "takeover", "production", "upgrade"];
+const ON_REQUEST: &[&str] = &["migrate", "takeover", "production", "upgrade", PAUSES];
+
+/// The scenario that needs a fourth node. The others expect three.
+const PAUSES: &str = "pauses";
 
 /// Result of a scenario.
 struct Outcome {
@@ -121,8 +128,13 @@ fn main() -> ExitCode {
         eprintln!("E2E: there is no scenario {unknown}; choose from {}", names.join(", "));
         return ExitCode::FAILURE;
     }
+    if chosen.contains(&PAUSES) && chosen.len() > 1 {
+        eprintln!("E2E: the scenario {PAUSES} needs another number of nodes than the others; run it alone");
+        return ExitCode::FAILURE;
+    }
+    let nodes = if chosen == [PAUSES] { lost_node::TABLE_NODES } else { 3 };
     let stay = has_argument("up");
-    let (kube, down) = install::up(stay || std::env::var_os("E2E_KEEP").is_some());
+    let (kube, down) = install::up(nodes, stay || std::env::var_os("E2E_KEEP").is_some());
     if stay {
         return ExitCode::SUCCESS;
     }
@@ -166,12 +178,7 @@ fn run_scenario(kube: &Kube, scenario: &'static Scenario) -> Outcome {
         kube.namespace(&namespace);
         run(kube, &namespace)
     }));
-    let summary = summary.map_err(|panic| match panic.downcast::<String>() {
-        Ok(text) => *text,
-        Err(panic) => {
-            panic.downcast_ref::<&str>().map_or("a panic without a message", |text| *text).to_owned()
-        }
-    });
+    let summary = summary.map_err(panic_message);
     match &summary {
         Ok(summary) => say!(name, "ok: {summary}"),
         Err(why) => {
@@ -184,6 +191,15 @@ fn run_scenario(kube: &Kube, scenario: &'static Scenario) -> Outcome {
         kube.ctl(&format!("delete namespace {namespace} --wait=false --ignore-not-found"));
     }
     Outcome { name, summary, time: begin.elapsed() }
+}
+
+fn panic_message(panic: Box<dyn Any + Send>) -> String {
+    match panic.downcast::<String>() {
+        Ok(text) => *text,
+        Err(panic) => {
+            panic.downcast_ref::<&str>().map_or("a panic without a message", |text| *text).to_owned()
+        }
+    }
 }
 
 fn print_results(outcomes: &[Outcome]) {
