@@ -168,6 +168,12 @@ impl Kube {
         Outage::begin(&command("-I"), &command("-D"))
     }
 
+    /// Lists the open connections of a pod on this node that end at a broker's own port, one per line.
+    pub fn broker_connections(&self, node: u32, pod_ip: &str) -> String {
+        let filter = format!("-p tcp --state ESTABLISHED --orig-src {pod_ip} --reply-port-src 10911");
+        run(script().args(format!("in {node} conntrack -L {filter}").split(' ')))
+    }
+
     /// Leaves all DNS queries without a response, until the value is dropped.
     pub fn without_dns(&self) -> Outage {
         Outage::begin("dns stop", "dns start")

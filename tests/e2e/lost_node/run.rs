@@ -84,7 +84,10 @@ impl<'a> Run<'a> {
 
             let has_new_masters = self.row.fault.has_election() && cut.paused.is_empty();
             outcome.cuts.push(cut);
-            self.until_recovered(if has_new_masters { &target.masters } else { &[] });
+            // After an outage of the API server, a kubelet may need a minute to start the operator.
+            if outcome.cuts.len() < cuts {
+                self.until_recovered(if has_new_masters { &target.masters } else { &[] });
+            }
         }
 
         outcome.failures.extend(served.err());
@@ -97,6 +100,11 @@ impl<'a> Run<'a> {
         let begin = now();
         self.announce(&format!("the listener changes to {}", self.row.listener));
         servers::switch_listener(&self.cluster, self.row.listener);
+        until("the clients' open connections have moved to the relay", LONG, || {
+            let direct =
+                self.cluster.kube.broker_connections(self.row.clients_node, &self.application.pod_ip);
+            direct.is_empty().then_some(()).ok_or(direct)
+        });
         let mut failures = Vec::from_iter(self.until_served().err());
 
         for Sample { client, effect, .. } in self.application.samples(begin..now(), &servers::brokers()) {
