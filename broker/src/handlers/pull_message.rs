@@ -230,7 +230,7 @@ fn reported_subscription(
     connection: u64,
     request: &PullMessage<'_>,
 ) -> Option<(SubscriptionData, bool)> {
-    let inquiry = broker.inquiries.latest(connection, &request.consumer_group)?;
+    let inquiry = broker.inquiries.answered(connection, &request.consumer_group)?;
     let report = inquiry.report()?;
     let is_current =
         |one: &&SubscriptionData| one.topic == request.topic && one.sub_version >= request.sub_version;

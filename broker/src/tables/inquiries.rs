@@ -17,7 +17,19 @@ const INQUIRY_BYTES: usize = 512;
 /// The latest inquiry for each connection and group.
 #[derive(Default)]
 pub struct Inquiries {
-    latest: Mutex<HashMap<u64, HashMap<String, Arc<Inquiry>>>>,
+    latest: Mutex<HashMap<u64, HashMap<String, Latest>>>,
+}
+
+struct Latest {
+    inquiry: Arc<Inquiry>,
+    /// The last earlier one with a report. It still serves the pulls that are not newer than it.
+    answered: Option<Arc<Inquiry>>,
+}
+
+impl Latest {
+    fn with_report(&self) -> Option<Arc<Inquiry>> {
+        self.inquiry.report().map(|_| self.inquiry.clone()).or_else(|| self.answered.clone())
+    }
 }
 
 /// One request to a consumer, shared by all pulls that need its result.
@@ -39,7 +51,12 @@ pub struct Report {
 impl Inquiries {
     /// Returns the latest inquiry, which may still be open.
     pub fn latest(&self, connection: u64, group: &str) -> Option<Arc<Inquiry>> {
-        self.latest.lock().get(&connection)?.get(group).cloned()
+        Some(self.latest.lock().get(&connection)?.get(group)?.inquiry.clone())
+    }
+
+    /// Returns the latest inquiry that has a report.
+    pub fn answered(&self, connection: u64, group: &str) -> Option<Arc<Inquiry>> {
+        self.latest.lock().get(&connection)?.get(group)?.with_report()
     }
 
     /// Replaces the latest inquiry with an open one.
@@ -52,7 +69,11 @@ impl Inquiries {
             waiters: Mutex::default(),
             _memory: memory.reserve(INQUIRY_BYTES + group.len())?,
         });
-        self.latest.lock().entry(connection).or_default().insert(group.to_owned(), inquiry.clone());
+
+        let mut all = self.latest.lock();
+        let groups = all.entry(connection).or_default();
+        let answered = groups.get(group).and_then(Latest::with_report);
+        groups.insert(group.to_owned(), Latest { inquiry: inquiry.clone(), answered });
         Ok(inquiry)
     }
 
