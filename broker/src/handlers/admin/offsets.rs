@@ -262,7 +262,11 @@ pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), ResponseErr
     for topic in topics.iter().filter(|topic| **topic != names::retry_topic(from)) {
         // Skip topics that a connected group has unsubscribed from: their offsets are stale.
         let is_read = r.offline || broker.clients.subscription(from, topic) != Some(None);
-        let queues = broker.offsets.of(from, topic);
+        let mut queues = broker.offsets.of(from, topic);
+        // The committed offsets of a POP group follow its acknowledgements only once a second.
+        let popped = broker.pop.positions(broker, topic, from);
+        queues.extend(popped.iter().map(|(id, at)| (id.cast_signed(), at.committed.cast_signed())));
+
         if is_read && broker.topics.get(topic).is_some() && !queues.is_empty() {
             skipped::reset_and_count(broker, to, topic, &queues)?;
         }
