@@ -22,10 +22,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use daemon::tasks::Tasks;
-use replication::epochs::History;
-use store::Store;
 use store::retention::Keep;
 
+pub use decide::history;
 pub use failover::{Failover, ReplicaState, Route};
 pub use retirement::retire;
 
@@ -81,9 +80,4 @@ pub(super) fn confirm(broker: &Broker, to: u64) {
         Some(tags_code) => broker.suspended_pulls.wake(queue, tags_code),
         None => broker.suspended_pulls.wake_all(queue),
     });
-}
-
-/// Returns the bounds and epoch history of a store's log.
-pub fn history(store: &Store) -> History {
-    History { begin: store.begin(), end: store.written(), epochs: store.epochs().epochs }
 }

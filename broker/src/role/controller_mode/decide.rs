@@ -1,6 +1,7 @@
 //! Derives a member's target role and its mark of an unclean shutdown from the controllers' assignment.
 
 use protocol::bodies::failover::{Assignment, MemberId};
+use replication::epochs::History;
 use store::Store;
 
 use crate::role::state::TargetRole;
@@ -65,6 +66,11 @@ pub fn decide_unclean_mark(
 /// leader.
 pub fn is_stale(known: &Assignment, response: &Assignment) -> bool {
     response.incarnation != known.incarnation || response.group.version < known.group.version
+}
+
+/// Returns the bounds and epoch history of a store's log.
+pub fn history(store: &Store) -> History {
+    History { begin: store.begin(), end: store.written(), epochs: store.epochs().epochs }
 }
 
 #[cfg(test)]

@@ -13,8 +13,7 @@ use protocol::bodies::failover::{
 use replication::sync_set::SetChange;
 use store::Store;
 
-use super::decide::{decide_target_role, is_stale};
-use super::history;
+use super::decide::{decide_target_role, history, is_stale};
 use super::standing::RoleStatus;
 use crate::role::TargetRole;
 
