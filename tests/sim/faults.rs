@@ -133,7 +133,8 @@ pub fn on_alter_set(request: &AlterSyncStateSet, env: &mut Env) {
     {
         env.trace(format_args!("FAULT member {member} is cut off while it is being added"));
         env.counts.faults += 1;
-        env.commits_stall_until = env.now + env.random_below(2_000);
+        // The master waits for one lease, and only then sends the heartbeats that can overtake the commit.
+        env.commits_stall_until = env.now + env.random_below(2 * env.setup.policy.lease_ms);
         env.network.cut(request.from.member, *member, env.commits_stall_until);
     }
 }

@@ -11,7 +11,7 @@ use replication::sync_set::{LocalOffsets, SetChange, SyncSet};
 use replication::wire::Hello;
 use store::Epoch;
 
-use crate::ledger::{Checked, Failure};
+use crate::ledger::{Checked, Failure, ensure};
 use crate::log::{Log, whole};
 use crate::mutants::Mutant;
 use crate::network::{Message, ToMaster, ToSlave};
@@ -175,7 +175,11 @@ impl Master {
         }
         log.confirm(confirmed);
         while let Some((end, topic)) = self.pending_acks.pop_front_if(|(end, _)| *end <= confirmed) {
-            if self.latest.assignment.group.set.len() == 1 {
+            let in_sync = self.latest.assignment.group.set.len();
+            ensure(in_sync >= env.setup.policy.min_in_sync, || {
+                format!("member {} acknowledges with only {in_sync} in the set", self.id)
+            })?;
+            if in_sync == 1 {
                 env.ledger.check_not_replaced(self.id, self.set.epoch())?;
             }
             env.ledger.on_acknowledged(self.id, self.set.epoch(), &log.bytes[..end as usize], topic)?;

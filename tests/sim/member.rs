@@ -250,7 +250,11 @@ impl Process {
         self.track_role(env);
 
         let writable = self.tracker.status().writable;
-        env.full_after_epoch.take_if(|epoch| writable > Some(*epoch));
+        // Full slaves cannot join the set. A master below the minimum still serves the consumers, which frees space too.
+        let is_short =
+            self.assignment().is_some_and(|known| known.group.set.len() < known.policy.min_in_sync);
+        let serving = writable.or(self.master().filter(|_| is_short).map(|master| master.set.epoch()));
+        env.full_after_epoch.take_if(|epoch| serving > Some(*epoch));
         if writable.is_some() && env.producing {
             let longest = if env.random.one_in(8) { 1_500 } else { 50 };
             let delay = env.random_below(longest);

@@ -48,7 +48,7 @@ pub struct Env {
     pub commits_stall_until: u64,
     /// The member with a damaged disk, until it is repaired.
     pub faulty_disk: Option<(MemberId, Fault)>,
-    /// All disks are full until a master of a later epoch can acknowledge.
+    /// All disks are full until a master of a later epoch serves.
     pub full_after_epoch: Option<u64>,
     pub wrong_clock: Option<MemberId>,
     /// Arbitrary base for the members' monotonic clocks.
