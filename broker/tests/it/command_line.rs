@@ -81,13 +81,16 @@ fn a_host_name_is_registered_at_the_name_server_of_the_variable() {
     let home = Home::new("brokerIP1 = localhost");
     let address = name_server.local_addr().unwrap().to_string();
     let _broker = Process(home.command(&[("NAMESRV_ADDR", &address)], &[]).spawn().unwrap());
-    let (mut stream, _) = until("the broker connects", || name_server.accept().ok());
-    stream.set_read_timeout(Some(DEADLINE)).unwrap();
-    let mut length = [0; 4];
-    stream.read_exact(&mut length).unwrap();
-    let mut frame = vec![0; u32::from_be_bytes(length) as usize];
-    stream.read_exact(&mut frame).unwrap();
-    let registration = String::from_utf8_lossy(&frame);
+    // The broker also connects to ask for the other broker groups.
+    let registration = until("the broker registers", || {
+        let (mut stream, _) = name_server.accept().ok()?;
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
+        let mut length = [0; 4];
+        stream.read_exact(&mut length).unwrap();
+        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+        stream.read_exact(&mut frame).unwrap();
+        Some(String::from_utf8_lossy(&frame).into_owned()).filter(|text| text.contains("brokerAddr"))
+    });
     for port in [home.port(), home.port() + 1] {
         assert!(registration.contains(&format!("localhost:{port}")), "{registration}");
     }

@@ -52,6 +52,8 @@ async fn controllers_with_host_names_elect_a_leader_while_lookups_hang() {
         server.host = format!("controller-{at}.test");
     }
     let mut servers = start(servers).await;
+    // These commits follow the last change of the membership, which still needs the first leader.
+    Broker::pair(&servers).await;
 
     Resolver::shared().set_lookup(|_| {
         loop {
@@ -60,7 +62,7 @@ async fn controllers_with_host_names_elect_a_leader_while_lookups_hang() {
     });
     let first = leader(&servers).await.0;
     servers[first].kill();
-    Broker::pair(&servers).await;
+    Broker::register(&servers, 2).await;
 }
 
 #[tokio::test]

@@ -76,6 +76,12 @@ async fn serve(
             let received = ReceivedRequest { frame: OwnedFrame::of(&view), out: out.clone() };
             match canned.lock().get(&received.code()) {
                 Some((code, body)) => received.respond(*code, &[], body.as_bytes()),
+                // The proxy checks its masters all the time.
+                None if received.code() == RequestCode::GET_MIN_OFFSET
+                    && received.fields(["topic"]) == ["TBW102"] =>
+                {
+                    received.respond_with(ResponseCode::SUCCESS);
+                }
                 None => test.send(received).ok()?,
             }
             input.drain(..used);

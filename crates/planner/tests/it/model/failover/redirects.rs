@@ -186,8 +186,8 @@ fn election_alone_redirects_only_services_that_select_the_lost_master() {
             master_only,
         ),
         (
-            "a node's port",
-            |it| it.spec["listeners"] = json!([{ "name": "internal", "type": "NodePort", "port": 10911 }]),
+            "the address of a pod",
+            |it| it.spec["listeners"] = json!([{ "name": "internal", "type": "PodIP", "port": 10911 }]),
             master_only,
         ),
         ("it is back", |it| _ = it.election().alive.insert(0), &[]),
