@@ -15,7 +15,7 @@ use crate::caches::ClusterKey;
 use crate::queue::{Queue, ReconcileResult};
 
 /// Members that run respond sooner than this. Waiting for them holds the worker, which limits the memory in use.
-const PATIENCE: Duration = Duration::from_millis(100);
+const MEMBER_WAIT: Duration = Duration::from_millis(100);
 
 /// The sizes of a set of [`Workers`].
 #[derive(Debug, Clone, Copy)]
@@ -83,7 +83,7 @@ impl Workers {
 impl Worker {
     /// Awaits calls to members. If they are slow, another reconcile gets the worker until they have ended.
     pub async fn wait_for<T>(&mut self, calls: impl Future<Output = T>) -> T {
-        self.release_after(PATIENCE, calls).await
+        self.release_after(MEMBER_WAIT, calls).await
     }
 
     /// Sleeps while another reconcile has the worker.
@@ -91,10 +91,10 @@ impl Worker {
         self.release_after(Duration::ZERO, tokio::time::sleep(time)).await;
     }
 
-    async fn release_after<T>(&mut self, patience: Duration, wait: impl Future<Output = T>) -> T {
+    async fn release_after<T>(&mut self, delay: Duration, wait: impl Future<Output = T>) -> T {
         let mut wait = pin!(wait);
         let may_release = async {
-            tokio::time::sleep(patience).await;
+            tokio::time::sleep(delay).await;
             permit(&self.workers.waiting).await
         };
         let _waiting = tokio::select! {
@@ -131,10 +131,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_slow_calls_release_their_worker_and_only_while_there_is_room_to_wait() {
-        let fast = PATIENCE / 2;
+        let fast = MEMBER_WAIT / 2;
         let slow = Duration::from_secs(2);
         assert_eq!(duration(12, fast).await, 6 * fast);
-        assert_eq!(duration(12, slow).await, 5 * PATIENCE + slow);
+        assert_eq!(duration(12, slow).await, 5 * MEMBER_WAIT + slow);
         assert_eq!(duration(0, slow).await, 6 * slow);
     }
 }

@@ -103,7 +103,7 @@ impl Network {
 
     /// Returns a timeout, extended if the controllers have recently been slow.
     pub fn adapted(&self, normal: Duration) -> Duration {
-        normal.max(self.timing.lock().patience(Instant::now()))
+        normal.max(self.timing.lock().least_timeout(Instant::now()))
     }
 
     /// Queries the node at a member's address.

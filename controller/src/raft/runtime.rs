@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
-use super::timing::MAX_PATIENCE;
+use super::timing::MAX_TIMEOUT;
 
 /// openraft's `election_timeout_min`, by which its wait for a vote is recognized.
 pub(super) const MIN_ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
@@ -34,7 +34,7 @@ impl AsyncRuntime for Runtime {
         future: F,
     ) -> Self::Timeout<R, F> {
         let is_vote = duration == MIN_ELECTION_TIMEOUT;
-        TokioRuntime::timeout(if is_vote { MAX_PATIENCE } else { duration }, future)
+        TokioRuntime::timeout(if is_vote { MAX_TIMEOUT } else { duration }, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

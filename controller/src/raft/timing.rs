@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 /// Upper limit for every adapted timeout. A gap that is longer counts as an outage, and is ignored.
-pub(super) const MAX_PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const MAX_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader counts as alive after its last contact. Also openraft's `election_timeout_max`.
 pub(super) const LEADER_TIMEOUT: Duration = Duration::from_millis(800);
 /// How long an election counts as running.
@@ -69,7 +69,7 @@ impl Timing {
     /// Records a gap that ends now.
     pub fn on_gap(&mut self, began: Instant, now: Instant) {
         let length = now.saturating_duration_since(began);
-        if !(MIN_GAP..=MAX_PATIENCE).contains(&length) {
+        if !(MIN_GAP..=MAX_TIMEOUT).contains(&length) {
             return;
         }
 
@@ -82,14 +82,11 @@ impl Timing {
     }
 
     /// Returns the least time to wait for another controller. It is zero without recurring gaps.
-    pub fn patience(&self, now: Instant) -> Duration {
+    pub fn least_timeout(&self, now: Instant) -> Duration {
         let recent = self.gaps.iter().filter(|gap| now < gap.ended + MEMORY);
         let mut lengths: Vec<_> = recent.map(|gap| gap.length).collect();
         lengths.sort_unstable();
-        lengths
-            .iter()
-            .nth_back(RECURRENCES - 1)
-            .map_or(Duration::ZERO, |length| MAX_PATIENCE.min(*length * 2))
+        lengths.iter().nth_back(RECURRENCES - 1).map_or(Duration::ZERO, |length| MAX_TIMEOUT.min(*length * 2))
     }
 
     /// Returns the time of the last contact, or else when the term began.
@@ -109,7 +106,7 @@ impl Timing {
             0 => self.timeout(now),
             elections => {
                 let doubled = self.timeout(now) * 2_u32.pow(elections.min(6) - 1);
-                doubled.min(MAX_PATIENCE).mul_f64(1.0 + random / 2.0)
+                doubled.min(MAX_TIMEOUT).mul_f64(1.0 + random / 2.0)
             }
         };
         now >= self.quiet_since() + wait
@@ -117,7 +114,7 @@ impl Timing {
 
     fn timeout(&self, now: Instant) -> Duration {
         let normal = if self.contact.is_some() { LEADER_TIMEOUT } else { ELECTION_TIMEOUT };
-        normal.max(self.patience(now))
+        normal.max(self.least_timeout(now))
     }
 }
 
@@ -163,8 +160,8 @@ mod tests {
     #[test]
     fn timeouts_return_to_normal_when_the_gaps_stop() {
         let (timing, now) = after_gaps(&[1_000, 1_000, 1_000]);
-        assert_eq!(timing.patience(now), ms(2_000));
-        assert_eq!(timing.patience(now + MEMORY), Duration::ZERO);
+        assert_eq!(timing.least_timeout(now), ms(2_000));
+        assert_eq!(timing.least_timeout(now + MEMORY), Duration::ZERO);
     }
 
     #[test]
