@@ -23,7 +23,7 @@ use tracing::info;
 
 use crate::archive::work::ArchiveWork;
 use crate::clock::now_ms;
-use crate::connection::accepted::Accepted;
+use crate::connection::accepted::{Accepted, Moved};
 use crate::connection::client_calls::Relay;
 use crate::connection::identities::Callers;
 use crate::lifecycle::features::{self, RecordedFeatures};
@@ -73,6 +73,8 @@ pub struct Broker {
     pub callers: Callers,
     /// The open connections.
     pub accepted: Accepted,
+    /// The connections that have ended in a move.
+    pub moved: Moved,
     /// Users created through admin requests.
     pub users: Users,
     /// Messages scheduled with a delay level.
@@ -174,6 +176,7 @@ impl Broker {
             access,
             callers: Callers::default(),
             accepted: Accepted::default(),
+            moved: Moved::default(),
             tls: Tls::default(),
             delays: Delays::new(deliveries.clone()),
             timers: Timers::new(deliveries),

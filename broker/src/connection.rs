@@ -9,6 +9,7 @@ pub mod consumer_acks;
 pub mod error;
 pub(crate) mod forward;
 pub mod identities;
+pub mod moves;
 pub mod ownership;
 pub mod pending;
 pub mod redirected;

@@ -1,5 +1,7 @@
 //! The broker binary: reads settings and runs until SIGTERM or SIGINT. Started as `gantry-broker -n HOST:PORT -c FILE`,
-//! or in pods as `gantry-broker run --config FILE --live FILE --store DIR`.
+//! or in pods as `gantry-broker run --config FILE --live FILE --store DIR`. `gantry-broker relay` runs a relay instead.
+
+mod relay_command;
 
 use broker::settings::live_file::BaseConfig;
 use broker::{AdminListeners, Config, Listeners, Sockets};
@@ -50,6 +52,8 @@ struct Arguments {
 enum Command {
     /// Runs a broker; the same as without a command.
     Run(RunArguments),
+    /// Runs the relay of the listener type NodeLocal, which the operator starts on every node.
+    Relay(relay_command::Arguments),
 }
 
 #[derive(clap::Args)]
@@ -68,6 +72,7 @@ fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let RunArguments { server, print_important, enable_proxy } = match arguments.command {
         Some(Command::Run(run)) => run,
+        Some(Command::Relay(relay)) => return relay_command::run(relay),
         None => arguments.run,
     };
     anyhow::ensure!(
@@ -122,6 +127,9 @@ fn load(server: &ServerArguments) -> anyhow::Result<Given> {
     let mut given = server.load(key::storePathRootDir.name, variable)?;
     if let Ok(ip) = std::env::var("POD_IP") {
         given.set_default(key::podIP.name, ip);
+    }
+    if let (Ok(namespace), Ok(name)) = (std::env::var("POD_NAMESPACE"), std::env::var("POD_NAME")) {
+        given.set_default(key::podName.name, format!("{namespace}/{name}"));
     }
     Ok(given)
 }

@@ -3,6 +3,7 @@
 mod background;
 mod error;
 mod listeners;
+mod relay_checks;
 mod serve;
 
 use std::io;

@@ -227,6 +227,7 @@ fn registered_metrics() -> BTreeSet<String> {
         "crates/daemon/src/access.rs",
         "crates/daemon/src/access/usage.rs",
         "crates/daemon/src/tls.rs",
+        "crates/relay/src/run.rs",
         "gateway/src/amqp.rs",
         "gateway/src/metrics.rs",
         "namesrv/src/metrics.rs",

@@ -46,6 +46,8 @@ const CONNECTIONS: &[&str] = &[
     "crates/console/src/run.rs",
     "crates/frontend/src/accept.rs",
     "crates/frontend/src/slots.rs",
+    "crates/relay/src/connection.rs",
+    "crates/relay/src/port.rs",
     "crates/remoting/src/client.rs",
     "crates/remoting/src/server.rs",
     "crates/replication/src/master.rs",

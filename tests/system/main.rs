@@ -10,6 +10,7 @@ mod failover;
 mod frontends;
 mod migrate;
 mod mqtt;
+mod node_local;
 mod proxies;
 mod replication;
 mod scheduled;

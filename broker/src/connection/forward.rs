@@ -174,6 +174,11 @@ impl Forwarder {
         !self.queued.is_empty() || self.upstream.load().0 > 0
     }
 
+    /// Like [`Forwarder::has_pending`], but without the long polls that the master holds.
+    pub fn has_pending_work(&self) -> bool {
+        !self.queued.is_empty() || self.upstream.load().0 > self.upstream.polls()
+    }
+
     /// Returns whether the peer is another member that forwards a client's requests.
     pub fn is_peer_forwarding(&self) -> bool {
         self.peer_epoch > 0

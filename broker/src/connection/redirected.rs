@@ -26,7 +26,7 @@ pub(super) const END_IF_QUIET_TOKEN: u64 = u64::MAX - 1;
 /// The time between two reviews, and so the least time for which a quiet connection has had no request.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Covers the time until all nodes have applied a change of a Service, and the difference between two clocks.
-const MARGIN_S: u64 = 5;
+pub(super) const MARGIN_S: u64 = 5;
 /// How long after a redirect its connections are reviewed. What has been in use on the master for so long stays.
 const REVIEWED_FOR_S: u64 = 600;
 /// After this time, clients that refresh their routes every 30 s know the master's address.
@@ -43,7 +43,7 @@ pub struct Review {
     pub not_master_for: Duration,
 }
 
-/// Reviews the connections until cancelled.
+/// Reviews the connections until cancelled, also for [`super::moves`].
 pub async fn run(broker: Arc<Broker>) {
     let mut was_master_at = Instant::now();
     for turn in 0.. {
@@ -51,7 +51,10 @@ pub async fn run(broker: Arc<Broker>) {
         if broker.role.is_master() {
             was_master_at = Instant::now();
         }
-        review(&broker, Review { turn, now_s: now_s(), not_master_for: was_master_at.elapsed() });
+
+        let now = Review { turn, now_s: now_s(), not_master_for: was_master_at.elapsed() };
+        review(&broker, now);
+        super::moves::review(&broker, now);
     }
 }
 

@@ -19,6 +19,7 @@ use crate::connection::auth;
 use crate::connection::caller::{Caller, is_reply, is_send};
 use crate::connection::error::append_error;
 use crate::connection::forward::{ForwardAction, Forwarder};
+use crate::connection::moves::MOVE_TOKEN;
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
 use crate::connection::redirected::{self, END_IF_QUIET_TOKEN};
 use crate::connection::router;
@@ -74,6 +75,9 @@ pub struct BrokerSession {
     producer_version: i32,
     /// Whether a frame has arrived since the last [`END_IF_QUIET_TOKEN`].
     was_used: bool,
+    /// Whether a send has arrived since the last [`MOVE_TOKEN`].
+    has_sent: bool,
+    is_moving: bool,
 }
 
 impl BrokerSession {
@@ -94,6 +98,8 @@ impl BrokerSession {
             stored: Vec::new(),
             producer_version: 0,
             was_used: true,
+            has_sent: false,
+            is_moving: false,
         }
     }
 
@@ -239,6 +245,20 @@ impl BrokerSession {
         }
     }
 
+    #[cold]
+    fn move_if_safe(&mut self) {
+        let is_sending = std::mem::take(&mut self.has_sent) || self.has_pending_work() || !self.may_read();
+        if (!is_sending || self.follows_go_away()) && !self.is_peer_forwarding() {
+            self.is_moving = true;
+            self.peer.mailbox.drain();
+        }
+    }
+
+    fn has_pending_work(&self) -> bool {
+        self.pending.has_pending_writes()
+            || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.has_pending_work())
+    }
+
     fn is_peer_forwarding(&self) -> bool {
         self.forwarder.as_ref().is_some_and(|forwarder| forwarder.is_peer_forwarding())
     }
@@ -332,6 +352,7 @@ impl Session for BrokerSession {
         let is_send = is_send(RequestCode(frame.header.code));
         if is_send {
             self.producer_version = frame.header.version;
+            self.has_sent = true;
         }
         if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.intercept(&frame, &mut self.peer)) {
             return;
@@ -359,7 +380,11 @@ impl Session for BrokerSession {
     }
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        if token == END_IF_QUIET_TOKEN { self.end_if_quiet() } else { self.pending.on_token(token, out) }
+        match token {
+            END_IF_QUIET_TOKEN => self.end_if_quiet(),
+            MOVE_TOKEN => self.move_if_safe(),
+            _ => self.pending.on_token(token, out),
+        }
     }
 
     async fn progress(&mut self) {
@@ -401,6 +426,10 @@ impl Session for BrokerSession {
     }
 
     fn has_pending_responses(&self) -> bool {
+        // A drained connection reads no more, so waiting for a long poll would stall the client's next requests.
+        if self.peer.mailbox.is_draining() {
+            return self.has_pending_work();
+        }
         self.pending.has_pending_writes() || self.is_forwarding()
     }
 
@@ -411,7 +440,11 @@ impl Session for BrokerSession {
         self.broker.relay.closed(self.peer.id);
         self.broker.inquiries.closed(self.peer.id);
         self.pending.on_close();
-        self.broker.clients.closed(self.peer.id, |group| self.broker.notifies_consumers(group));
+        if self.is_moving {
+            self.broker.moved.keep([(self.peer.id, Instant::now())]);
+        } else {
+            self.broker.clients.closed(self.peer.id, |group| self.broker.notifies_consumers(group));
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::background;
 use super::error::RunError;
 use super::listeners::Sockets;
+use super::relay_checks;
 use crate::broker::Broker;
 use crate::connection::session::BrokerService;
 use crate::name_servers;
@@ -28,6 +29,7 @@ pub(super) async fn serve(
 ) -> Result<(), RunError> {
     // Connections close shortly after the broker starts rejecting requests, so that pending responses are sent first.
     let (stop_connections, connections_stop) = watch::channel(false);
+    let relay_checks = relay_checks::start(broker, &sockets.clients[0], shutdown);
     let mut servers = accept_clients(broker, sockets.clients, secure, &connections_stop);
 
     let (stop_role, role_stop) = watch::channel(false);
@@ -66,6 +68,7 @@ pub(super) async fn serve(
     let _ = tokio::time::timeout(std::time::Duration::from_secs(5), membership.join()).await;
     stop_connections.send_replace(true);
     servers.join().await;
+    relay_checks.shutdown().await;
 
     // Stop replication last, so that slaves receive every acknowledged message.
     stop_role.send_replace(true);

@@ -43,6 +43,7 @@ config_struct! {
         pub id: i64 = Custom { read: read_id, print: |id| key::brokerId.print(id) },
         pub listen_port: u16 = key::listenPort,
         pub pod_ip: Option<IpAddr> = key::podIP,
+        pub pod_name: Option<String> = key::podName,
         pub register_period: Duration = key::registerNameServerPeriod,
         pub secure_port: u16 = key::secureListenPort,
         /// `tls.*`: modes and certificates.

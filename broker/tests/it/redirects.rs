@@ -1,8 +1,10 @@
-//! Tests which connections a broker ends after a redirect of another member's address.
+//! Tests which connections a broker ends after a redirect of another member's address, and after a switch to
+//! relays.
 
 use std::time::Duration;
 
 use broker::clock::now_ms;
+use broker::connection::moves;
 use broker::connection::redirected::{Review, review};
 use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
@@ -27,6 +29,15 @@ impl Fixture {
         Fixture { member, review, _dir: dir }
     }
 
+    /// Returns a master whose connections are all accepted before a switch to relays.
+    async fn before_relays() -> Fixture {
+        let since_s = now_ms().unsigned_abs() / 1_000 + 3_600;
+        let dir = tempfile::tempdir().unwrap();
+        let member = Member::start(dir.path(), &[("relayedSince", &since_s.to_string())]).await;
+        let review = Review { turn: 0, now_s: since_s + 60, not_master_for: Duration::ZERO };
+        Fixture { member, review, _dir: dir }
+    }
+
     async fn producer(&self) -> Wire {
         let mut wire = self.member.connect().await;
         assert_eq!(wire.put("T", "x", "").await.code, ResponseCode::SUCCESS);
@@ -47,6 +58,7 @@ impl Fixture {
 
     fn review(&mut self) {
         review(&self.member.broker, self.review);
+        moves::review(&self.member.broker, self.review);
         self.review.turn += 1;
     }
 
@@ -132,4 +144,46 @@ async fn connection_from_outside_a_redirect_stays() {
     fixture.review.not_master_for = Duration::from_secs(60);
     fixture.review();
     assert_open(&mut quiet).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn switch_to_relays_moves_a_producer_without_go_away_only_when_it_pauses() {
+    const JAVA_4_9_8: i32 = 409;
+    let mut fixture = Fixture::before_relays().await;
+    let mut current = fixture.producer().await;
+    let mut old = fixture.member.connect().await;
+    old.version = JAVA_4_9_8;
+
+    for _ in 0..3 {
+        assert_eq!(old.put("T", "x", "").await.code, ResponseCode::SUCCESS);
+        fixture.review();
+        assert_open(&mut old).await;
+    }
+    assert_ends(&mut current).await;
+
+    fixture.review();
+    assert_ends(&mut old).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moved_consumer_stays_in_its_group_until_it_has_connected_again() {
+    let mut fixture = Fixture::before_relays().await;
+    let members = |fixture: &Fixture| {
+        fixture.member.broker.clients.consumer_connection("G").unwrap().connection_set.len()
+    };
+    let mut before = fixture.consumer("moves").await;
+
+    fixture.review();
+    assert_ends(&mut before).await;
+    until("the connection is closed", || fixture.open_connections() == 0).await;
+
+    // Before the switch, the reviews leave the next connection alone.
+    fixture.review.now_s = 0;
+    (0..3).for_each(|_| fixture.review());
+    assert_eq!(members(&fixture), 1);
+
+    let _after = fixture.consumer("moves").await;
+    assert_eq!(members(&fixture), 2);
+    (0..2).for_each(|_| fixture.review());
+    assert_eq!(members(&fixture), 1);
 }

@@ -181,6 +181,8 @@ pub enum Incoming {
 pub struct Wire {
     pub stream: TcpStream,
     pub serialization: Serialization,
+    /// The client version in its requests.
+    pub version: i32,
     /// Opaque id of the last request received from the broker.
     pub last_request_opaque: i32,
     buffer: Vec<u8>,
@@ -194,6 +196,7 @@ impl Wire {
         Wire {
             stream,
             serialization,
+            version: protocol::header::VERSION,
             last_request_opaque: 0,
             buffer: Vec::new(),
             queued: Vec::new(),
@@ -220,7 +223,10 @@ impl Wire {
     /// Queues a request, so that the broker reads it together with the next one that is sent. Returns its opaque id.
     pub fn queue(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8], oneway: bool) -> i32 {
         self.opaque += 1;
-        let head = CommandHead::request(self.serialization, code.0, self.opaque);
+        let head = CommandHead {
+            version: self.version,
+            ..CommandHead::request(self.serialization, code.0, self.opaque)
+        };
         let head = if oneway { head.oneway() } else { head };
         frame::encode(&mut self.queued, &head, &Fields(fields), body);
         self.opaque

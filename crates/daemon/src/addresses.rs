@@ -115,6 +115,31 @@ fn listen_dual_stack(port: u16) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
+/// Binds a UDP port. `0.0.0.0` includes IPv6 if available, as for [`listen`].
+///
+/// # Errors
+/// The OS error.
+pub fn bind_udp(addr: SocketAddr) -> io::Result<UdpSocket> {
+    let dual_stack = (addr.ip() == Ipv4Addr::UNSPECIFIED).then(|| bind_udp_dual_stack(addr.port()));
+    let socket = match dual_stack {
+        Some(Ok(socket)) => socket,
+        Some(Err(e)) if e.kind() == io::ErrorKind::AddrInUse => return Err(e),
+        _ => std::net::UdpSocket::bind(addr)?,
+    };
+
+    socket.set_nonblocking(true)?;
+    UdpSocket::from_std(socket)
+}
+
+fn bind_udp_dual_stack(port: u16) -> io::Result<std::net::UdpSocket> {
+    use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with};
+
+    let socket = socket_with(AddressFamily::INET6, SocketType::DGRAM, SocketFlags::CLOEXEC, None)?;
+    rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    bind(&socket, &SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)))?;
+    Ok(socket.into())
+}
+
 /// Returns the local address that this host would use to reach `host:port`. Sends no packets to the target.
 ///
 /// # Errors

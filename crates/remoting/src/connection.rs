@@ -238,7 +238,10 @@ pub(crate) async fn run(
     // reset, but after a normal close they wait for the timeout, which stalls a consumer for 30 s.
     let _ = set_socket_linger(c.stream.tcp(), Some(Duration::ZERO));
     let reason = c.drive(&mut session).await.expect_err("drive ends only with a reason");
-    let _ = set_socket_linger(c.stream.tcp(), None);
+    // The same holds for a drained connection, whose consumer repeats its pull at once.
+    if !c.mailbox.is_draining() {
+        let _ = set_socket_linger(c.stream.tcp(), None);
+    }
     reason.record(peer, &c.shared.stats);
 }
 

@@ -99,7 +99,8 @@ impl Mailbox {
         self.wake();
     }
 
-    pub(crate) fn is_draining(&self) -> bool {
+    /// Returns whether [`Mailbox::drain`] was called.
+    pub fn is_draining(&self) -> bool {
         self.draining.load(Ordering::Relaxed)
     }
 

@@ -11,6 +11,7 @@
 //! | `reader` | conversion of key-value pairs to typed values, and the resulting errors |
 //! | `unknown` | keys that a server does not read: misspellings, and Apache RocketMQ's settings without effect |
 //! | `environment` | the environment variable of a setting |
+//! | [`relay_ports`] | the port of a relay that stands for each broker |
 //! | `reference` | the generated page `docs/reference/settings.md` |
 //!
 //! This crate does no I/O. Files, environment variables and flags are loaded by `daemon::config`.
@@ -23,6 +24,7 @@ mod keys;
 mod properties;
 mod reader;
 mod reference;
+pub mod relay_ports;
 mod servers;
 mod table;
 mod unknown;

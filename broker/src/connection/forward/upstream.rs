@@ -30,8 +30,13 @@ const LOCK_TIMEOUT: Duration = Duration::from_millis(900);
 /// the next.
 const MAX_CACHED_HEARTBEAT_BYTES: usize = 64 << 10;
 
-/// A response and the size of its request in bytes.
-type Completed = (ForwardAction, usize);
+/// The end of a call.
+struct Completed {
+    response: ForwardAction,
+    /// The size of its request in bytes.
+    size: usize,
+    is_poll: bool,
+}
 
 pub(super) struct Upstream {
     replica_state: watch::Receiver<ReplicaState>,
@@ -43,6 +48,8 @@ pub(super) struct Upstream {
     connecting: JoinSet<Option<Client>>,
     calls: JoinSet<Completed>,
     bytes: usize,
+    /// How many of the calls are long polls.
+    polls: usize,
     /// A result that [`Upstream::progress`] has taken out of `calls`.
     first: Option<Completed>,
     /// The client's last heartbeat, and whether its signature may matter.
@@ -59,6 +66,7 @@ impl Upstream {
             connecting: JoinSet::new(),
             calls: JoinSet::new(),
             bytes: 0,
+            polls: 0,
             first: None,
             heartbeat: None,
         }
@@ -132,7 +140,9 @@ impl Upstream {
             }
         };
 
+        let is_poll = poll.is_some();
         self.bytes += size;
+        self.polls += usize::from(is_poll);
         self.calls.spawn(async move {
             let result = tokio::select! {
                 response = call => response.map_err(ResponseError::unavailable),
@@ -147,21 +157,26 @@ impl Upstream {
                 Some(poll) => Ok(delayed_empty_response(poll).await),
                 None => result.map(to_handler_result),
             };
-            (ForwardAction::Respond(caller, received_at, result), size)
+            Completed { response: ForwardAction::Respond(caller, received_at, result), size, is_poll }
         });
     }
 
     /// Ends a long poll that could not be forwarded.
     pub fn respond_empty(&mut self, poll: Poll, caller: Caller, received_at: Instant) {
+        self.polls += 1;
         self.calls.spawn(async move {
-            (ForwardAction::Respond(caller, received_at, Ok(delayed_empty_response(poll).await)), 0)
+            let response =
+                ForwardAction::Respond(caller, received_at, Ok(delayed_empty_response(poll).await));
+            Completed { response, size: 0, is_poll: true }
         });
     }
 
     /// Returns the next received response, if any.
     pub fn next_response(&mut self) -> Option<ForwardAction> {
-        let (response, size) = self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
+        let Completed { response, size, is_poll } =
+            self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
         self.bytes -= size;
+        self.polls -= usize::from(is_poll);
         Some(response)
     }
 
@@ -177,6 +192,11 @@ impl Upstream {
     /// Returns the number and total bytes of the requests that await a response.
     pub fn load(&self) -> (usize, usize) {
         (self.calls.len() + usize::from(self.first.is_some()), self.bytes)
+    }
+
+    /// Returns how many of those requests are long polls.
+    pub fn polls(&self) -> usize {
+        self.polls
     }
 }
 

@@ -38,7 +38,7 @@ mod tests {
         // Every value differs from its default, so a setting that is not parsed or written shows up.
         let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s \
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
-            listeners=internal=h:1 podIP=::2 autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \
+            listeners=internal=h:1 podIP=::2 podName=n/p autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \
             defaultMessageRequestMode=POP enableRetryTopicV2=true keepRetryTopicV1=true maxPopInflightMessages=9 maxPopPollingSize=8 \
             aclMode=report aclDefaultPolicy=allow aclFile=/a innerUserFile=/i superUserFile=/s \
             archiveUrl=s3://a/b archiveRegion=r archiveEndpoint=https://e archiveCaFile=/ca archiveCredentialsDir=/c \
@@ -46,7 +46,7 @@ mod tests {
             archiveRetentionHours=9 archiveSite=s archivePrimary=p archiveMaxLagMillis=9000 archiveDisplace=d archiveRejoin=j \
             archiveCacheBytes=40000000 archiveFetches=9 restoreTime=2026-12-24T10:15:00Z restoreUrl=s3://c/d restoreRegion=q \
             restoreEndpoint=https://f restoreCaFile=/rca restoreCredentialsDir=/rc restoreWorkloadIdentity=true restoreKeyFile=/rk \
-            pastRedirects=1-2,3-4 popInflightMessageThreshold=7 popPollingSize=6 \
+            pastRedirects=1-2,3-4 relayedSince=5 popInflightMessageThreshold=7 popPollingSize=6 \
             bindAddress=::1 brokerClusterName=c brokerIP1=::1 brokerId=3 brokerName=n brokerRole=SLAVE \
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \
             cleanFileForciblyEnable=false deadPeerTimeoutSeconds=9 \

@@ -92,6 +92,7 @@ config_struct! {
         pub past_redirects: Vec<RangeInclusive<u64>> = key::pastRedirects.parsed(PERIODS, read_periods, |periods| {
             Vec::from_iter(periods.iter().map(|period| format!("{}-{}", period.start(), period.end()))).join(",")
         }),
+        pub relayed_since_s: u64 = key::relayedSince,
         pub controllers: Vec<String> = key::controllerAddr.list(ADDRESSES, read_addresses),
         pub archive: ArchiveSettings = ArchiveSettings::FIELDS,
         /// Needs a restart. It is here because it changes the meaning of the other fields.

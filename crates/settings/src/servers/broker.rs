@@ -49,6 +49,9 @@ table! {
     /// The address of the broker's pod. It is the default of `brokerIP1` and replaces `{podIP}` in a live file.
     /// Default: the environment variable `POD_IP`.
     podIP: Text = "", Forbidden;
+    /// The broker's pod, as `namespace/name`. If set, the broker answers the checks of relays on the UDP port with the
+    /// number of `listenPort`. Default: the environment variables `POD_NAMESPACE` and `POD_NAME`.
+    podName: Text = "", Forbidden;
     /// The HTTP port for live settings and status, or 0 for none.
     adminPort: Number(0..=65_535) = 0, Forbidden;
     /// The file with the token that requests on `adminPort` must carry. Required with `adminPort`. Its content may

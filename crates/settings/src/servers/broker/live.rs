@@ -73,9 +73,12 @@ table! {
     /// The ID that the broker's `store.json` must have. With a different or empty store, the broker serves nothing.
     /// Without this setting, any store of this broker is accepted, and so is an empty one.
     expectedStoreId: Text = "", Forbidden;
-    /// The periods in which the address of another member led to a master of this broker group, as `SINCE-UNTIL` in
+    /// The periods in which the address of another replica led to a master of this broker group, as `SINCE-UNTIL` in
     /// Unix seconds, separated by commas. The broker ends the connections that it accepted then, unless they are in use.
     pastRedirects: Text = "", Forbidden;
+    /// When the addresses of this broker group began to lead to relays, in Unix seconds, or 0. The broker ends the
+    /// connections from before that time gracefully, so that their clients connect through a relay.
+    relayedSince: Number(0..=99_999_999_999) = 0, Forbidden;
     /// With `enableControllerMode`, all controllers, as `host:port` separated by `;`.
     controllerAddr: Text = "", Forbidden;
     /// The archive of the cluster: `file:///PATH`, `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
