@@ -2,6 +2,8 @@
 # two disks, and no two members of a group share a zone. Non-urgent restarts wait for the window on Saturday at 02:00.
 # It needs nodes in three zones. With fewer, remove zoneSpread and minZones, or pods stay Pending.
 #
+# Clients reach the brokers through a relay on their own node, so a lost node pauses them only for the election.
+#
 # Clients need TLS, with ca.crt of the ConfigMap orders-client, and a user (docs/deploy/access-control.md). Create the super user first:
 #
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
@@ -44,7 +46,11 @@ spec:
     rollout:
       window: [{ schedule: "0 2 * * 6", duration: 4h }]
   listeners:
-    - { name: internal, type: PodService, port: 10911, tls: { mode: Required } }
+    - { name: internal, type: NodeLocal, port: 10911, tls: { mode: Required } }
+  relay:
+    # GKE admits this class only in a namespace with a ResourceQuota for it (docs/deploy/listeners.md).
+    priorityClassName: system-node-critical
+    resources: { requests: { cpu: 100m, memory: 32Mi }, limits: { memory: 256Mi } }
   tls: { internal: Required }
   acl:
     enabled: true

@@ -75,7 +75,7 @@ rules:
   resources: [rocketmqtopics/status, rocketmqconsumergroups/status, rocketmqusers/status]
   verbs: [update]
 - apiGroups: [apps]
-  resources: [statefulsets, deployments]
+  resources: [statefulsets, deployments, daemonsets]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [autoscaling]
   resources: [horizontalpodautoscalers]

@@ -37,6 +37,9 @@ spec:
     - podSelector:
         matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: broker }
     ports: [{ port: 10910 }, { port: 10911 }, { port: 10912 }]
+  - to:
+    - podSelector:
+        matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: relay }
   # With spec.archive or spec.restore, add the addresses of the object storage and of its identity service:
   # - to: [{ ipBlock: { cidr: 203.0.113.0/24 } }]
   #   ports: [{ port: 443 }]
@@ -85,6 +88,22 @@ spec:
     - podSelector:
         matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: broker }
     ports: [{ port: 10910 }, { port: 10911 }]
+  - to:
+    - podSelector:
+        matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: relay }
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: orders-egress-relay, namespace: mq }
+spec:
+  podSelector:
+    matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: relay }
+  policyTypes: [Egress]
+  egress:
+  - to:
+    - podSelector:
+        matchLabels: { gantry.rs/cluster: orders, gantry.rs/component: broker }
+    ports: [{ port: 10910 }, { port: 10911 }, { port: 10911, protocol: UDP }]
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -23,7 +23,7 @@ fn exclusive_paths(kind: Kind) -> &'static [&'static [&'static str]] {
     match kind {
         Kind::StatefulSet => &[&["spec", "template"]],
         // Excludes the annotations, because removing the one from `kubectl rollout restart` would undo the restart.
-        Kind::Deployment => &[&["spec", "template", "spec"]],
+        Kind::Deployment | Kind::DaemonSet => &[&["spec", "template", "spec"]],
         // Excludes `behavior`, which administrators may tune.
         Kind::HorizontalPodAutoscaler => &[&["spec", "scaleTargetRef"]],
         Kind::Service => &[&["spec", "selector"], &["spec", "ports"]],

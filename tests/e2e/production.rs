@@ -59,7 +59,7 @@ pub fn production(kube: &Kube, namespace: &str) -> String {
     let outage = kube.without_node(2);
     until("explain names the lost node", LONG, || {
         let printed = combined_output(&gantry(namespace, &["explain", "orders"]));
-        printed.contains("node2 is NotReady, with 5 pods").then_some(()).ok_or(printed)
+        printed.contains("node2 is NotReady, with 6 pods").then_some(()).ok_or(printed)
     });
     until("a warning has the cause of the failover", LONG, || {
         let events =

@@ -181,8 +181,12 @@ impl Kubernetes {
         match listed {
             Ok(objects) => objects.map(Some).context("read an owned object"),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
-            // Few clusters have a Certificate, and the user's RBAC role need not cover cert-manager.
-            Err(kube::Error::Api(status)) if status.code == 403 && kind == Kind::Certificate => Ok(None),
+            // Only some clusters have these, so the user's RBAC role need not cover them.
+            Err(kube::Error::Api(status))
+                if status.code == 403 && matches!(kind, Kind::Certificate | Kind::DaemonSet) =>
+            {
+                Ok(None)
+            }
             Err(error) => Err(self.describe_error(&format!("list {}", kind.plural()), error)),
         }
     }

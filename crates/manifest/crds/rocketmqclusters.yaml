@@ -793,7 +793,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"pastRedirects\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
+                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"archiveDisplace\",\"archiveOwner\",\"archiveRejoin\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"pastRedirects\",\"podIP\",\"podName\",\"relayedSince\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -1614,7 +1614,7 @@ spec:
                           type: string
                       type: object
                     type:
-                      description: "How a broker is reached: at its pod (`PodIP`), its own Service (`PodService`), a port of its node (`NodePort`), its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`) or at an address built from a template (`Template`). Live, but a change to or from `HostNetwork` restarts brokers."
+                      description: "How a broker is reached: at its pod (`PodIP`), its own Service (`PodService`), a port of its node (`NodePort`), its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`), at an address built from a template (`Template`) or through a relay on the client's node (`NodeLocal`). Live, but a change to or from `HostNetwork` restarts brokers."
                       enum:
                       - PodIP
                       - PodService
@@ -1622,6 +1622,7 @@ spec:
                       - LoadBalancer
                       - HostNetwork
                       - Template
+                      - NodeLocal
                       type: string
                   required:
                   - name
@@ -2144,6 +2145,59 @@ spec:
                         type: string
                     type: object
                 type: object
+              relay:
+                description: The relays, one per node; only with a listener of type `NodeLocal`.
+                properties:
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    description: "Labels that a node must have. Clients on other nodes cannot reach the brokers, and the cluster's own brokers, proxies, gateways and console are clients too. Default: every Linux node. Restart."
+                    maxProperties: 64
+                    type: object
+                  podTemplate:
+                    description: >-
+                      A partial PodTemplateSpec, merged last; the relay's own container is called
+                      `relay`. Restart.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  priorityClassName:
+                    description: >-
+                      Priority class of the pods. With a high one, a relay also starts on a full
+                      node. Restart.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  resources:
+                    default: {}
+                    description: CPU and memory of each pod. Restart.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: The maximum amounts by resource.
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  tolerations:
+                    description: "Tolerations of the pods. Default: all taints are tolerated. Restart."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                type: object
               restore:
                 description: >-
                   What a new cluster starts with. Broker groups that have served clients ignore
@@ -2442,11 +2496,11 @@ spec:
               rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
             - fieldPath: .listeners
               message: >-
-                one listener must be named internal and have type PodIP, PodService or
-                HostNetwork
+                one listener must be named internal and have type PodIP, PodService, NodeLocal
+                or HostNetwork
               rule: >-
                 self.listeners.exists_one(l, l.name == 'internal' && l.type in ['PodIP',
-                'PodService', 'HostNetwork'])
+                'PodService', 'NodeLocal', 'HostNetwork'])
             - fieldPath: .listeners
               message: "ports of listeners must differ, and not by 2: each listener also opens the port two below its own"
               rule: >-
@@ -3155,6 +3209,29 @@ spec:
                   replicas:
                     default: 0
                     description: The desired number of pods.
+                    format: int32
+                    type: integer
+                type: object
+              relay:
+                description: The relays, with a listener of type `NodeLocal`.
+                properties:
+                  nodesWithoutRelay:
+                    description: >-
+                      Up to 16 running nodes without a ready relay. Clients on them cannot reach the
+                      brokers.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 16
+                    type: array
+                  ready:
+                    default: 0
+                    description: The number of ready relays.
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    description: The number of nodes that should run a relay.
                     format: int32
                     type: integer
                 type: object

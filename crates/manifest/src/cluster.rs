@@ -12,7 +12,7 @@
 //! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; their storage; scaling and rolling restarts |
 //! | `name_servers.rs`, `controllers.rs`, `frontend.rs`, `console.rs` | the other roles |
 //! | `stateless.rs` | fields shared by proxy, gateway and console |
-//! | `listeners.rs`, `security.rs` | listeners; TLS and access control |
+//! | `listeners.rs`, `relay.rs`, `security.rs` | listeners; their relays; TLS and access control |
 //! | `archive.rs` | the archive, and restoring from one |
 //! | `quotas.rs` | quotas of users, and limits of namespaces |
 //! | `kubernetes.rs` | settings of pods and other Kubernetes objects |
@@ -40,6 +40,7 @@ mod listeners;
 mod name_servers;
 mod observe;
 mod quotas;
+mod relay;
 pub(crate) mod schema;
 mod security;
 mod stateless;
@@ -65,6 +66,7 @@ pub use listeners::{
 pub use name_servers::{ExternalAccess, NameServers};
 pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, PrometheusRule};
 pub use quotas::{ClusterQuotas, NamespaceLimits, Quota, QuotaValues, Quotas};
+pub use relay::Relay;
 pub use security::{
     Acl, AclPolicy, AclVersion, CertificateRequest, ClientAuth, Enforcement, InternalNames, InternalTls,
     IssuerRef, IssuerType, KeyType, SecretRef, Subject, Tls, TlsIssuer,
@@ -193,6 +195,9 @@ pub struct ClusterSpec {
     #[serde(default = "listeners::internal")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub listeners: Vec<Listener>,
+    /// The relays, one per node; only with a listener of type `NodeLocal`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relay: Option<Relay>,
     /// One Service per broker group that always points to its master. Live.
     #[serde(default)]
     pub master_service: ToggleOff,

@@ -80,6 +80,7 @@ const KUBERNETES_ONLY: &[&str] = &[
     "spec.proxy.resources",
     "spec.proxy.scheduling",
     "spec.proxy.service",
+    "spec.relay",
     "spec.serviceAccountName",
     "spec.stopped",
     "spec.userIds",

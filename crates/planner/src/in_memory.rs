@@ -1,6 +1,6 @@
 //! An in-memory Kubernetes that holds one cluster. It stores objects like an API server, executes steps, and simulates
-//! the StatefulSet and Deployment controllers. Dry runs, `gantry up` and the model tests share it, so each step has one
-//! simulated implementation.
+//! the StatefulSet, Deployment and DaemonSet controllers. Dry runs, `gantry up` and the model tests share it, so each step
+//! has one simulated implementation.
 //!
 //! The caller simulates the rest: pod startup, member responses and volume contents.
 
@@ -249,9 +249,10 @@ impl Kubernetes {
         !self.claims.contains_key(name)
     }
 
-    /// Removes an object. Removing a StatefulSet or Deployment also terminates its pods.
+    /// Removes an object. Removing a StatefulSet, Deployment or DaemonSet also terminates its pods.
     pub fn remove(&mut self, reference: &ObjectRef) {
-        if let Some(target) = self.objects.remove(reference).filter(|_| reference.kind == Kind::Deployment) {
+        let selects_pods = matches!(reference.kind, Kind::Deployment | Kind::DaemonSet);
+        if let Some(target) = self.objects.remove(reference).filter(|_| selects_pods) {
             self.selected_by(&target.json).into_iter().for_each(|pod| pod.terminating = true);
         }
         if reference.kind == Kind::StatefulSet {
@@ -300,10 +301,11 @@ impl Kubernetes {
             self.run_stateful_set(&set, &json, &mut changes);
         }
         self.run_deployments(&mut changes);
+        self.run_daemon_sets(&mut changes);
         changes
     }
 
-    /// Returns the StatefulSets or Deployments that the cluster owns and that are not being deleted.
+    /// Returns the workloads of a kind that the cluster owns and that are not being deleted.
     fn workloads(&self, kind: Kind) -> Vec<(ObjectRef, Value)> {
         let owned = self.objects.iter().filter(|(_, object)| !object.foreign && !object.deleting);
         let of_kind = owned.filter(|(reference, _)| reference.kind == kind);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// Name of the cluster that an object belongs to.
 pub const CLUSTER: &str = "gantry.rs/cluster";
-/// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
+/// `broker`, `controller`, `namesrv`, `proxy`, `gateway`, `console` or `relay`.
 pub const COMPONENT: &str = "gantry.rs/component";
 /// Index of a broker's group.
 pub const GROUP: &str = "gantry.rs/group";
@@ -78,6 +78,10 @@ pub const REDIRECTED_SINCE: &str = "gantry.rs/turned-since";
 pub const LAST_REDIRECT: &str = "gantry.rs/last-redirect";
 /// On a Service that selects one broker: the epoch and the time of the last change of its selector.
 pub const SELECTED: &str = "gantry.rs/selected";
+/// On a member's Service that selects relays: when it got its `internalTrafficPolicy`.
+pub const RELAYED_SINCE: &str = "gantry.rs/relayed-since";
+/// On relay pods and their template: they serve the broker groups below this index.
+pub const RELAYED_GROUPS: &str = "gantry.rs/relayed-groups";
 /// On the cluster: the operator that manages it, as the namespace and name of its Lease.
 pub const OPERATED_BY: &str = "gantry.rs/operator";
 
@@ -94,6 +98,7 @@ pub enum Part {
     Brokers,
     Group(u32),
     Stateless(Stateless),
+    Relays,
 }
 
 impl Part {
@@ -105,6 +110,7 @@ impl Part {
             Part::Controllers => "controller",
             Part::Brokers | Part::Group(_) => "broker",
             Part::Stateless(role) => role.as_str(),
+            Part::Relays => "relay",
         }
     }
 }

@@ -54,11 +54,11 @@ impl Names {
         }
     }
 
-    /// Whether `name` is that of a StatefulSet, Deployment or budget of this cluster.
+    /// Whether `name` is that of a StatefulSet, Deployment, DaemonSet or budget of this cluster.
     pub(crate) fn is_of_part(&self, name: &str) -> bool {
         let stateless =
             [Stateless::Proxy, Stateless::Gateway, Stateless::Console].map(|role| self.stateless(role));
-        let fixed = [self.name_servers(), self.controllers(), self.brokers()];
+        let fixed = [self.name_servers(), self.controllers(), self.brokers(), self.relays()];
         fixed.iter().chain(&stateless).any(|known| known == name)
             || ordinal_of(name).is_some_and(|group| self.group(group) == name)
     }
@@ -140,6 +140,11 @@ impl Names {
         format!("{}-{}", self.cluster, role.as_str())
     }
 
+    /// Returns the name of the relays' DaemonSet and of their policy.
+    pub fn relays(&self) -> String {
+        format!("{}-relay", self.cluster)
+    }
+
     /// Returns the name of objects that cover all brokers.
     pub fn brokers(&self) -> String {
         format!("{}-broker", self.cluster)
@@ -154,11 +159,18 @@ impl Names {
         format!("{}-broker-{group}-{ordinal}", self.cluster)
     }
 
+    /// Returns [`Names::broker`] with the placeholders `{group}` and `{ordinal}`.
+    pub(crate) fn broker_template(&self) -> String {
+        format!("{}-broker-{{group}}-{{ordinal}}", self.cluster)
+    }
+
     pub fn broker_listener(&self, group: u32, ordinal: u32, listener: &str) -> String {
-        match listener {
-            INTERNAL => self.broker(group, ordinal),
-            other => format!("{}-broker-{group}-{ordinal}-{other}", self.cluster),
-        }
+        Names::of_listener(self.broker(group, ordinal), listener)
+    }
+
+    /// Returns the name of a broker's Service for a listener.
+    pub(crate) fn of_listener(broker: String, listener: &str) -> String {
+        if listener == INTERNAL { broker } else { format!("{broker}-{listener}") }
     }
 
     pub fn master_service(&self, group: u32) -> String {

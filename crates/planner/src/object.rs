@@ -13,6 +13,7 @@ pub enum Kind {
     Service,
     StatefulSet,
     Deployment,
+    DaemonSet,
     HorizontalPodAutoscaler,
     PodDisruptionBudget,
     NetworkPolicy,
@@ -23,13 +24,14 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind that the planner creates.
-    pub const ALL: [Kind; 12] = [
+    pub const ALL: [Kind; 13] = [
         Kind::ServiceAccount,
         Kind::Secret,
         Kind::ConfigMap,
         Kind::Service,
         Kind::StatefulSet,
         Kind::Deployment,
+        Kind::DaemonSet,
         Kind::HorizontalPodAutoscaler,
         Kind::PodDisruptionBudget,
         Kind::NetworkPolicy,
@@ -63,7 +65,7 @@ impl Kind {
                 "serviceName",
                 "volumeClaimTemplates",
             ],
-            Kind::Deployment => &["selector"],
+            Kind::Deployment | Kind::DaemonSet => &["selector"],
             _ => &[],
         }
     }
@@ -77,6 +79,7 @@ impl Kind {
             Kind::Service => ("v1", "Service", "services"),
             Kind::StatefulSet => ("apps/v1", "StatefulSet", "statefulsets"),
             Kind::Deployment => ("apps/v1", "Deployment", "deployments"),
+            Kind::DaemonSet => ("apps/v1", "DaemonSet", "daemonsets"),
             Kind::HorizontalPodAutoscaler => {
                 ("autoscaling/v2", "HorizontalPodAutoscaler", "horizontalpodautoscalers")
             }

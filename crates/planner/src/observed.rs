@@ -8,6 +8,7 @@ pub(crate) mod deployments;
 pub(crate) mod masters;
 pub(crate) mod members;
 pub(crate) mod parse;
+pub(crate) mod relays;
 pub mod switchover;
 pub(crate) mod volumes;
 

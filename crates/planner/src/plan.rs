@@ -54,6 +54,7 @@ pub(crate) mod mqtt_home;
 mod name_servers;
 pub(crate) mod outcome;
 mod outdated;
+pub(crate) mod relays;
 mod replicas;
 mod restarts;
 mod rollout;
@@ -212,6 +213,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     copy_exclusive_metadata(desired, outcome);
     report_unreachable(desired, members, outcome);
     outcome.waiting.extend(lost_nodes::report(desired));
+    outcome.waiting.extend(relays::wait(desired, &topology));
 
     disruptions.extend(remove_claims(desired, members, outcome));
     disruptions.extend(lost_volumes::replace(desired, members, outcome));

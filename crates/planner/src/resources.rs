@@ -30,6 +30,7 @@ pub(crate) mod name_servers;
 mod network_policies;
 pub(crate) mod pod;
 pub(crate) mod pod_template;
+mod relays;
 mod scheduling;
 pub(crate) mod secrets;
 mod service;
@@ -50,6 +51,7 @@ pub(crate) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     objects.extend(network_policies::build(desired, topology));
     objects.extend(disruption_budgets::build(desired, topology));
 
+    objects.extend(relays::build(desired, topology));
     objects.push(name_servers::build(desired, topology));
     objects.extend(controllers::build(desired, topology));
     for (index, group) in &topology.groups {

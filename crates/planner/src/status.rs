@@ -11,6 +11,7 @@ use crate::desired::Desired;
 use crate::desired::topology::READ_WRITE;
 use crate::labels::{Part, ROLE};
 use crate::observed::members::{ObservedGroup, ObservedMembers};
+use crate::observed::relays::ObservedRelays;
 use crate::observed::{ObservedBroker, StoreState, deployments};
 use crate::plan::groups::Record;
 use crate::plan::outcome::Outcome;
@@ -107,6 +108,7 @@ pub(crate) fn status(
         proxy: deployments::status(desired, Stateless::Proxy),
         gateway: deployments::status(desired, Stateless::Gateway),
         console: deployments::status(desired, Stateless::Console),
+        relay: ObservedRelays::of(desired).map(|relays| relays.status()),
         rollout: rollout(outcome),
         storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(desired, observed_members) },
         certificates: security::certificates(desired),

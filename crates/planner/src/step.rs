@@ -203,12 +203,15 @@ impl Step {
     /// - creating a StatefulSet, whose group may have been removed, or deleting one, which may have pods again;
     /// - changes to replica counts and live settings, where a stale status could restore something that was removed;
     /// - updates of a Secret, which could restore an old CA;
-    /// - adoptions and the deletion of a Deployment, because the cluster may just have been deleted with `--cascade=orphan`.
+    /// - adoptions and the deletion of a Deployment or DaemonSet, because the cluster may just have been deleted with
+    ///   `--cascade=orphan`.
     pub fn needs_fresh_read(&self) -> bool {
         let is_irreversible = match &self.action {
             Action::RecordStatus(_) | Action::RemoveFinalizer | Action::Command { .. } => true,
             Action::Create(object) => object.reference.kind == Kind::StatefulSet,
-            Action::Delete { object, .. } => matches!(object.kind, Kind::StatefulSet | Kind::Deployment),
+            Action::Delete { object, .. } => {
+                matches!(object.kind, Kind::StatefulSet | Kind::Deployment | Kind::DaemonSet)
+            }
             Action::WriteSecret(write) => write.precondition.is_some(),
             // Its resource version is enough for a Service, and clients may be waiting for the redirect.
             Action::Apply { object, .. } if object.reference.kind == Kind::Service => {

@@ -1,4 +1,4 @@
-# api-server: spec.listeners: one listener must be named internal and have type PodIP, PodService or HostNetwork
+# api-server: spec.listeners: one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: listener-internal-missing }

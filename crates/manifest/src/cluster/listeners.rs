@@ -19,8 +19,8 @@ pub struct Listener {
     #[schemars(regex(pattern = "^[a-z][a-z0-9]{0,11}$"), length(max = 12))]
     pub name: String,
     /// How a broker is reached: at its pod (`PodIP`), its own Service (`PodService`), a port of its node (`NodePort`),
-    /// its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`) or at an address built from a
-    /// template (`Template`). Live, but a change to or from `HostNetwork` restarts brokers.
+    /// its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`), at an address built from a
+    /// template (`Template`) or through a relay on the client's node (`NodeLocal`). Live, but a change to or from `HostNetwork` restarts brokers.
     #[serde(rename = "type")]
     pub kind: ListenerType,
     /// The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Restart of
@@ -61,6 +61,7 @@ pub enum ListenerType {
     LoadBalancer,
     HostNetwork,
     Template,
+    NodeLocal,
 }
 
 /// An advertised address, built from templates.

@@ -14,6 +14,8 @@ pub use archive::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus};
 
 /// The maximum length of `admissionChanges`.
 pub const MAX_ADMISSION_CHANGES: usize = 256;
+/// The maximum length of `relay.nodesWithoutRelay`.
+pub const MAX_NODES_WITHOUT_RELAY: usize = 16;
 
 /// The observed state of the cluster and the operations in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -55,6 +57,9 @@ pub struct ClusterStatus {
     /// The console, if enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<StatelessStatus>,
+    /// The relays, with a listener of type `NodeLocal`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay: Option<RelayStatus>,
     /// The rolling restart in progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
@@ -146,6 +151,20 @@ pub struct StatelessStatus {
     pub replicas: i32,
     /// The number of ready pods.
     pub ready: i32,
+}
+
+/// The relays.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RelayStatus {
+    /// The number of nodes that should run a relay.
+    pub replicas: i32,
+    /// The number of ready relays.
+    pub ready: i32,
+    /// Up to 16 running nodes without a ready relay. Clients on them cannot reach the brokers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_NODES_WITHOUT_RELAY))]
+    pub nodes_without_relay: Vec<String>,
 }
 
 /// The controllers.

@@ -175,8 +175,8 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec",
             ".listeners",
-            "self.listeners.exists_one(l, l.name == 'internal' && l.type in ['PodIP', 'PodService', 'HostNetwork'])",
-            "one listener must be named internal and have type PodIP, PodService or HostNetwork",
+            "self.listeners.exists_one(l, l.name == 'internal' && l.type in ['PodIP', 'PodService', 'NodeLocal', 'HostNetwork'])",
+            "one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork",
         ),
         rule(
             "spec",

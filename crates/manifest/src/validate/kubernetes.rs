@@ -59,6 +59,11 @@ pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
     if let Some(controllers) = &spec.controllers {
         check_controllers(controllers, problems);
     }
+    if let Some(relay) = &spec.relay {
+        check_resources("spec.relay.resources", &relay.resources, problems);
+        check_scheduling("spec.relay", &relay.scheduling(), problems);
+        check_template("relay", "relay", relay.pod_template.as_ref(), problems);
+    }
     stateless::check(spec, problems);
     check_node_ports(spec, problems);
     for (index, listener) in spec.listeners.iter().enumerate() {

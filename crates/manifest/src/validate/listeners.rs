@@ -25,15 +25,26 @@ const NAME_SERVER_PORT: i32 = 9876;
 /// Adds all violations of these rules to `problems`.
 pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
     let internal = |listener: &&Listener| {
-        let kinds = [ListenerType::PodIP, ListenerType::PodService, ListenerType::HostNetwork];
+        let kinds = [
+            ListenerType::PodIP,
+            ListenerType::PodService,
+            ListenerType::NodeLocal,
+            ListenerType::HostNetwork,
+        ];
         listener.name == "internal" && kinds.contains(&listener.kind)
     };
     if spec.listeners.iter().filter(internal).count() != 1 {
-        let text = "one listener must be named internal and have type PodIP, PodService or HostNetwork";
+        let text =
+            "one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork";
         problems.add("spec.listeners", text);
     }
     for (index, listener) in spec.listeners.iter().enumerate() {
         check_listener(index, listener, &spec.listeners[..index], problems);
+        if listener.kind == ListenerType::HostNetwork && spec.has_relays() {
+            let text = "cannot be combined with a listener of type NodeLocal, whose relays expect all brokers on one \
+                        port; use NodePort or LoadBalancer";
+            problems.reject(&format!("spec.listeners[{index}].type"), "HostNetwork", text);
+        }
     }
 }
 

@@ -59,6 +59,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         "spec.console",
         "spec.console.enabled is false",
     );
+    warn_if(spec.relay.is_some() && !spec.has_relays(), "spec.relay", "no listener has the type NodeLocal");
     warn_if(
         spec.namespace_limits.is_some() && spec.allowed_namespaces.is_none(),
         "spec.namespaceLimits",

@@ -220,7 +220,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec(r#"nameServers: { config: { nothing: "1" } }"#),
             &[
-                r#"spec.nameServers.config.nothing: "1": unknown key; allowed are configBlackList, deleteTopicWithBrokerRegistration, enableAllTopicList, enableTopicList, frameTimeoutMillis, kvConfigWaitMillis, maxBufferedBytes, maxConnections, maxUnansweredBytes, needWaitForService, notifyMinBrokerIdChanged, openFilesReserve, orderMessageEnable, proxyProtocolFrom, returnOrderTopicConfigToBroker, scanNotActiveBrokerInterval, serverChannelMaxIdleTimeSeconds, supportActingMaster, waitSecondsForService, writeTimeoutMillis"#,
+                r#"spec.nameServers.config.nothing: "1": unknown key; allowed are configBlackList, deadPeerTimeoutSeconds, deleteTopicWithBrokerRegistration, enableAllTopicList, enableTopicList, frameTimeoutMillis, kvConfigWaitMillis, maxBufferedBytes, maxConnections, maxUnansweredBytes, needWaitForService, notifyMinBrokerIdChanged, openFilesReserve, orderMessageEnable, proxyProtocolFrom, returnOrderTopicConfigToBroker, scanNotActiveBrokerInterval, serverChannelMaxIdleTimeSeconds, supportActingMaster, waitSecondsForService, warmUpKnownBrokersMillis, writeTimeoutMillis"#,
             ],
         ),
         (
@@ -285,7 +285,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec("listeners: [{ name: internal, port: 10911 }]"),
             &[
-                "spec.listeners[0].type: required, one of PodIP, PodService, NodePort, LoadBalancer, HostNetwork, Template",
+                "spec.listeners[0].type: required, one of PodIP, PodService, NodePort, LoadBalancer, HostNetwork, Template, NodeLocal",
             ],
         ),
         (
@@ -300,7 +300,7 @@ fn invalid_cluster_settings_are_rejected() {
                 r#"spec.listeners[0].name: "In": must be a lower-case letter and up to 11 lower-case letters and digits"#,
                 "spec.listeners[0].port: 80: must be between 1024 and 65535",
                 "spec.listeners[0].prot: 1: unknown field, did you mean port?",
-                r#"spec.listeners[0].type: "Podip": must be one of PodIP, PodService, NodePort, LoadBalancer, HostNetwork, Template; did you mean PodIP?"#,
+                r#"spec.listeners[0].type: "Podip": must be one of PodIP, PodService, NodePort, LoadBalancer, HostNetwork, Template, NodeLocal; did you mean PodIP?"#,
             ],
         ),
         (
@@ -345,7 +345,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec("replicas: 3"),
             &[
-                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, archive, brokers, clusterName, commonMetadata, console, controllers, deletion, dns, gateway, image, listeners, logging, masterService, monitoring, nameServers, namespaceLimits, networkPolicy, paused, podDisruptionBudget, proxy, restore, serviceAccountName, stopped, tls, userIds, version",
+                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, archive, brokers, clusterName, commonMetadata, console, controllers, deletion, dns, gateway, image, listeners, logging, masterService, monitoring, nameServers, namespaceLimits, networkPolicy, paused, podDisruptionBudget, proxy, relay, restore, serviceAccountName, stopped, tls, userIds, version",
             ],
         ),
     ]);
@@ -448,7 +448,7 @@ fn invalid_broker_settings_are_rejected() {
         (
             brokers(r#"config: { nothing: "4096" }"#),
             &[
-                r#"spec.brokers.config.nothing: "4096": unknown key; allowed are accessMessageInMemoryMaxRatio, archiveCacheBytes, archiveFetches, channelExpiredTimeout, cleanFileForciblyEnable, defaultMessageRequestMode, defaultTopicQueueNums, deleteWhen, drainTimeoutMillis, enableApacheMetrics, enablePropertyFilter, enableRetryTopicV2, flushConsumerOffsetInterval, flushPrewriteBytes, frameTimeoutMillis, haHousekeepingInterval, haSendHeartbeatInterval, haTransferBatchSize, keepRetryTopicV1, liteSubscriptionCheckTimeoutMills, longPollingEnable, mappedFileSizeCommitLog, maxAttributeBytes, maxBufferedBytes, maxClientStateBytes, maxConnections, maxConsumerGroups, maxConsumerLagSeries, maxConsumerOffsets, maxHaConnections, maxLiteSubscriptionCount, maxLmqConsumeQueueNum, maxMessageSize, maxParkedPulls, maxPopInflightMessages, maxPopPollingSize, maxRelayed, maxTopics, maxTotalQueues, maxTransferBytesOnMessageInMemory, maxTransferCountOnMessageInMemory, maxUnansweredBytes, maxUnansweredSends, maxUnflushedBytes, messageDelayLevel, offsetReplicationInterval, openFilesReserve, pageCacheKeepBytes, popInflightMessageThreshold, popPollingSize, proxyProtocolFrom, recallMessageEnable, regionId, registerNameServerPeriod, scrubBytesPerSecond, serverChannelMaxIdleTimeSeconds, slaveTimeout, startWithoutRepair, syncFlushTimeout, tailCacheBytes, timerEntriesInMemory, timerMaxDelaySec, timerMaxPendingRatio, timerWheelEnable, traceTopicEnable, transactionCheckInterval, transactionCheckMax, transactionCheckRate, transactionTimeOut, writeGraceMillis, writeTimeoutMillis"#,
+                r#"spec.brokers.config.nothing: "4096": unknown key; allowed are accessMessageInMemoryMaxRatio, archiveCacheBytes, archiveFetches, channelExpiredTimeout, cleanFileForciblyEnable, deadPeerTimeoutSeconds, defaultMessageRequestMode, defaultTopicQueueNums, deleteWhen, drainTimeoutMillis, enableApacheMetrics, enablePropertyFilter, enableRetryTopicV2, flushConsumerOffsetInterval, flushPrewriteBytes, frameTimeoutMillis, haHousekeepingInterval, haSendHeartbeatInterval, haTransferBatchSize, keepRetryTopicV1, liteSubscriptionCheckTimeoutMills, longPollingEnable, mappedFileSizeCommitLog, maxAttributeBytes, maxBufferedBytes, maxClientStateBytes, maxConnections, maxConsumerGroups, maxConsumerLagSeries, maxConsumerOffsets, maxHaConnections, maxLiteSubscriptionCount, maxLmqConsumeQueueNum, maxMessageSize, maxParkedPulls, maxPopInflightMessages, maxPopPollingSize, maxRelayed, maxTopics, maxTotalQueues, maxTransferBytesOnMessageInMemory, maxTransferCountOnMessageInMemory, maxUnansweredBytes, maxUnansweredSends, maxUnflushedBytes, messageDelayLevel, offsetReplicationInterval, openFilesReserve, pageCacheKeepBytes, popInflightMessageThreshold, popPollingSize, proxyProtocolFrom, recallMessageEnable, regionId, registerNameServerPeriod, scrubBytesPerSecond, serverChannelMaxIdleTimeSeconds, slaveTimeout, startWithoutRepair, syncFlushTimeout, tailCacheBytes, timerEntriesInMemory, timerMaxDelaySec, timerMaxPendingRatio, timerWheelEnable, traceTopicEnable, transactionCheckInterval, transactionCheckMax, transactionCheckRate, transactionTimeOut, writeGraceMillis, writeTimeoutMillis"#,
             ],
         ),
         (

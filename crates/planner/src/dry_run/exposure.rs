@@ -19,7 +19,8 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
     };
 
     for listener in &spec.listeners {
-        if !matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService) {
+        if !matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal)
+        {
             check(format!("listener {} ({:?})", listener.name, listener.kind), &listener.name);
         }
     }

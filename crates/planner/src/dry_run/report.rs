@@ -142,7 +142,9 @@ fn restarts(initial: &Observed, dry_run: &DryRun) -> Vec<Restart> {
             let why = step.reason.strip_prefix(&start).unwrap_or(&step.reason).to_owned();
             Some(Restart { pod: pod.clone(), why })
         }
-        Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
+        Action::Apply { object, .. }
+            if matches!(object.reference.kind, Kind::Deployment | Kind::DaemonSet) =>
+        {
             let before = &initial.objects.get(&object.reference)?.json;
             (template_hash(before) != template_hash(&object.json)).then(|| Restart {
                 pod: format!("{}-*", object.reference.name),

@@ -1,5 +1,5 @@
-//! The simulated Deployment controller. Unlike the real one, it numbers pods and replaces each in place, because under
-//! `gantry up` the new pod needs the old one's port.
+//! The simulated Deployment and DaemonSet controllers. Unlike the real ones, they number pods and replace each in place,
+//! because under `gantry up` the new pod needs the old one's port.
 
 use serde_json::{Value, json};
 
@@ -20,7 +20,26 @@ impl Kubernetes {
         }
     }
 
-    /// Returns the pods of a Deployment, ordered by number.
+    /// There are no nodes here, so a DaemonSet keeps the number of pods that its status has, or gets one.
+    pub(super) fn run_daemon_sets(&mut self, changes: &mut WorkloadChanges) {
+        for (name, json) in self.workloads(Kind::DaemonSet) {
+            let scheduled = json["status"]["desiredNumberScheduled"].as_u64();
+            let nodes = scheduled.and_then(|count| count.try_into().ok()).unwrap_or(1);
+            self.add_pods(&name.name, &json, nodes, changes);
+            changes.changed |= terminate_pods(self.selected_by(&json), &json, nodes);
+
+            let pods = self.selected_by(&json);
+            let status = json!({
+                "observedGeneration": json["metadata"]["generation"],
+                "desiredNumberScheduled": nodes,
+                "currentNumberScheduled": pods.len().min(nodes),
+                "numberReady": pods.iter().filter(|pod| serves(pod)).count(),
+            });
+            self.set_status(&name, status, changes);
+        }
+    }
+
+    /// Returns the pods of a Deployment or DaemonSet, ordered by number.
     pub(super) fn selected_by(&mut self, deployment: &Value) -> Vec<&mut ObservedPod> {
         let Some(selector) = deployment["spec"]["selector"]["matchLabels"].as_object() else {
             return Vec::new();

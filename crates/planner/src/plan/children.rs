@@ -154,7 +154,9 @@ fn may_create_empty(desired: &Desired, outcome: &Outcome, set: &Object) -> bool 
 fn is_guarded(object: &Object) -> bool {
     let is_live = object.reference.kind == Kind::ConfigMap && object.json.get("immutable").is_none();
     let is_of_broker = object.reference.kind == Kind::Service && group_of(&object.json).is_some();
-    matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live || is_of_broker
+    matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment | Kind::DaemonSet)
+        || is_live
+        || is_of_broker
 }
 
 /// Deletes child resources that are not desired. A StatefulSet is deleted only if it has no pods, and a static
@@ -225,7 +227,7 @@ fn is_obsolete_orphan(desired: &Desired, reference: &ObjectRef, is_static_config
     let is_hash = |text: &str| text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
 
     match reference.kind {
-        Kind::StatefulSet | Kind::Deployment => is_of_part(&reference.name),
+        Kind::StatefulSet | Kind::Deployment | Kind::DaemonSet => is_of_part(&reference.name),
         Kind::PodDisruptionBudget => {
             desired.spec().pod_disruption_budget.enabled && is_of_part(&reference.name)
         }

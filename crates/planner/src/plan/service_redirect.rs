@@ -10,6 +10,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 use serde_json::{Value, json};
 
+use super::relays::{Path, current_path};
 use super::rollout::{RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
 use crate::desired::Desired;
@@ -23,7 +24,7 @@ use crate::resources::broker_services::can_redirect;
 use crate::resources::live_config::{self, PAST_REDIRECTS};
 
 /// Time for all nodes to apply a Service redirect. It includes a margin, because times are recorded in whole seconds.
-const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
+pub(super) const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
 
 /// A write that turns a Service away from a lost master.
 #[derive(Debug, Clone, PartialEq)]
@@ -140,7 +141,9 @@ pub(super) fn is_redirected(desired: &Desired, group_index: u32, ordinal: u32) -
 /// Returns a member's Services that can be redirected.
 fn services_of(desired: &Desired, group: u32, ordinal: u32) -> impl Iterator<Item = BrokerService> {
     let listeners = desired.spec().listeners.iter().filter(|listener| can_redirect(listener));
-    listeners.map(move |listener| BrokerService::of_member(desired, group, ordinal, &listener.name))
+    let services =
+        listeners.map(move |listener| BrokerService::of_member(desired, group, ordinal, &listener.name));
+    services.filter(|service| current_path(desired, &service.name).is_none_or(|path| path == Path::Direct))
 }
 
 /// Returns the brokers' setting `pastRedirects`: the last completed redirect of each member of a group. It follows the

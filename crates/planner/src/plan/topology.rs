@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use manifest::BrokerRole;
 use manifest::cluster::status::GroupState;
-use manifest::cluster::{LostVolume, StorageType};
+use manifest::cluster::{ListenerType, LostVolume, StorageType};
 
 use super::applied_config::{name_servers_since, permission_since};
 use super::name_servers::{self, NameServers};
@@ -214,8 +214,9 @@ pub(super) fn name_server_topology(
 /// Whether the members' internal Services have cluster IPs. These do not depend on scheduling and must be known before
 /// the pods start.
 pub(super) fn has_addresses(desired: &Desired, group: u32, replicas: u32) -> bool {
-    let internal =
-        desired.internal().filter(|listener| listener.kind == manifest::cluster::ListenerType::PodService);
+    let internal = desired
+        .internal()
+        .filter(|listener| matches!(listener.kind, ListenerType::PodService | ListenerType::NodeLocal));
     internal.is_none_or(|listener| {
         (0..replicas).all(|ordinal| {
             let service = desired.names.broker_listener(group, ordinal, &listener.name);

@@ -63,7 +63,7 @@ pub(crate) fn of_broker(
 
     let found = match listener.kind {
         ListenerType::PodIP => Ok(Address { host: POD_IP_PLACEHOLDER.to_owned(), port: listen }),
-        ListenerType::PodService => {
+        ListenerType::PodService | ListenerType::NodeLocal => {
             let host = cluster_ip(desired, &service).or_else(|| lost_ip(desired, group, ordinal, listener));
             host.map(|host| Address { host, port: listener.port }).ok_or(Missing::NotYet)
         }

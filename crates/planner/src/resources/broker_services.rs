@@ -1,21 +1,24 @@
 //! The brokers' Services: a headless one for pod DNS names, one per pod and listener, and one per group for its master.
 //!
 //! Per-pod Services also publish unready addresses, because the name servers decide which broker gets traffic. With
-//! elected masters, the Service of an unavailable member is redirected to the master.
+//! elected masters, the Service of an unavailable member is redirected to the master, unless it selects the relays.
 
 use std::collections::BTreeMap;
 
 use manifest::cluster::{Listener, ListenerType, LoadBalancer};
+use manifest::relay_ports::Destination;
 use serde_json::{Value, json};
 
 use super::addresses::{Vars, fill, lost_ip};
 use super::broker_selector::{BrokerService, Selection};
+use super::relays;
 use super::service::{cluster_ip, external, headless, port};
 use crate::desired::Desired;
 use crate::desired::topology::Topology;
-use crate::labels::{CLUSTER, POD_NAME, Part};
+use crate::labels::{CLUSTER, POD_NAME, Part, RELAYED_SINCE};
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
+use crate::plan::relays::{Path, decide_path};
 use crate::resources::child::{annotated, object};
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
@@ -48,7 +51,8 @@ fn headless_service(desired: &Desired) -> Object {
 
 /// Whether a listener's addresses can be redirected to another pod. Pod and node addresses cannot.
 pub(crate) fn can_redirect(listener: &Listener) -> bool {
-    matches!(listener.kind, ListenerType::PodService | ListenerType::Template | ListenerType::LoadBalancer)
+    use ListenerType::{LoadBalancer, NodeLocal, PodService, Template};
+    matches!(listener.kind, PodService | NodeLocal | Template | LoadBalancer)
 }
 
 fn pod_service(
@@ -60,6 +64,10 @@ fn pod_service(
 ) -> Option<Object> {
     let ports = both_ports(desired, group, listener);
     let service = BrokerService::of_member(desired, group, ordinal, &listener.name);
+    if let Some(relayed) = relayed_service(desired, group, ordinal, listener) {
+        return Some(relayed);
+    }
+
     let redirect = redirect.filter(|_| can_redirect(listener));
     let selection = service.select(desired, redirect.unwrap_or(ordinal));
     let selector = pod_selector(desired, selection.pod);
@@ -68,13 +76,10 @@ fn pod_service(
     let part = Part::Group(group);
     let body = match listener.kind {
         ListenerType::PodIP | ListenerType::HostNetwork => return None,
-        ListenerType::PodService => {
-            let mut body = cluster_ip(&selector, ports.to_vec(), true);
-            if let Some(ip) = lost_ip(desired, group, ordinal, listener) {
-                body["spec"]["clusterIP"] = json!(ip);
-            }
-            body
-        }
+        ListenerType::PodService | ListenerType::NodeLocal => with_lost_ip(
+            cluster_ip(&selector, ports.to_vec(), true),
+            lost_ip(desired, group, ordinal, listener),
+        ),
         ListenerType::Template => cluster_ip(&selector, ports.to_vec(), true),
         ListenerType::NodePort => {
             let fixed = listener.node_port.base.map(|base| {
@@ -93,6 +98,37 @@ fn pod_service(
         annotations[key] = value.clone();
     }
     Some(annotated(desired, part, Kind::Service, &service.name, annotations, body))
+}
+
+/// Returns a member's Service if it selects the relays. They find the master themselves, so it is never redirected.
+fn relayed_service(desired: &Desired, group: u32, ordinal: u32, listener: &Listener) -> Option<Object> {
+    // A change to any other type gives the clients new addresses, so nothing is gained by a gradual switch.
+    if !matches!(listener.kind, ListenerType::PodService | ListenerType::NodeLocal) {
+        return None;
+    }
+
+    let name = desired.names.broker_listener(group, ordinal, &listener.name);
+    let (policy, since) = match decide_path(desired, group, &name, listener) {
+        Path::Direct => return None,
+        Path::AnyRelay(since) => ("Cluster", since),
+        Path::LocalRelay(since) => ("Local", since),
+    };
+
+    let is_tls_only = desired.secure_port(group).is_some() && desired.requires_tls(listener);
+    let ports = relays::service_ports(listener.port, Destination { group, ordinal, is_tls_only });
+    let mut body = cluster_ip(&desired.selector(Part::Relays), ports, false);
+    body["spec"]["internalTrafficPolicy"] = json!(policy);
+
+    let body = with_lost_ip(body, lost_ip(desired, group, ordinal, listener));
+    let annotations = json!({ RELAYED_SINCE: since.to_string() });
+    Some(annotated(desired, Part::Group(group), Kind::Service, &name, annotations, body))
+}
+
+fn with_lost_ip(mut body: Value, lost_ip: Option<String>) -> Value {
+    if let Some(ip) = lost_ip {
+        body["spec"]["clusterIP"] = json!(ip);
+    }
+    body
 }
 
 /// Returns the Service that selects the master. While the master is unknown, it keeps its selector and address.

@@ -7,7 +7,7 @@ use crate::desired::Desired;
 
 /// The role-specific parts of a container.
 pub(super) struct Container<'a> {
-    /// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
+    /// `broker`, `controller`, `namesrv`, `proxy`, `gateway`, `console` or `relay`.
     pub(super) component: &'a str,
     /// A full image reference that overrides the prefix and version.
     pub(super) image: Option<&'a str>,
@@ -68,8 +68,9 @@ fn image(desired: &Desired, container: &Container) -> String {
     // An image tag cannot contain the `+` of `+build`.
     let tag = desired.version_of(container.component).replace('+', "_");
     match container.component {
-        // The console is part of the `gantry` CLI.
+        // The console is part of the `gantry` CLI, and the relay is part of the broker's binary.
         "console" => format!("{prefix}gantry:{tag}"),
+        "relay" => format!("{prefix}gantry-broker:{tag}"),
         component => format!("{prefix}gantry-{component}:{tag}"),
     }
 }

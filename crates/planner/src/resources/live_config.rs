@@ -21,6 +21,7 @@ use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
 use crate::observed::members::child;
 use crate::observed::{GroupMaster, ObservedObject};
+use crate::plan::relays::relayed_since;
 use crate::plan::service_redirect::past_redirects;
 use crate::properties;
 use crate::resources::child::{annotated, object};
@@ -176,6 +177,9 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
         }
         if let Some(periods) = past_redirects(desired, group, group_topology) {
             put(PAST_REDIRECTS, periods);
+        }
+        if let Some(since) = relayed_since(desired, group, group_topology.addressed) {
+            put("relayedSince", since.as_second().to_string());
         }
     }
 

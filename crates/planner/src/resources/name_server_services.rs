@@ -51,7 +51,10 @@ fn external(desired: &Desired, ordinal: u32, listener: &Listener, own_port: i32)
         }
         // As for brokers, an external proxy forwards to this Service.
         ListenerType::Template => cluster_ip(&selector, vec![port], false),
-        ListenerType::PodIP | ListenerType::PodService | ListenerType::HostNetwork => return None,
+        ListenerType::PodIP
+        | ListenerType::PodService
+        | ListenerType::NodeLocal
+        | ListenerType::HostNetwork => return None,
     };
 
     body["spec"]["publishNotReadyAddresses"] = false.into();

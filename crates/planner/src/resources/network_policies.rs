@@ -9,6 +9,7 @@ use crate::desired::topology::Topology;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH, Ports};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::plan::relays::are_needed;
 use crate::resources::child::object;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
@@ -18,6 +19,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let mut objects = vec![name_servers(desired)];
     objects.extend(topology.controllers.as_ref().map(|_| controllers(desired)));
     objects.extend(topology.groups.keys().map(|group| brokers(desired, *group)));
+    objects.extend(are_needed(desired).then(|| relays(desired)));
     objects.extend(desired.spec().stateless_in_effect().map(|spec| stateless_policy(desired, &spec)));
     objects
 }
@@ -62,25 +64,47 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     let part = Part::Group(group);
     let own_group = json!({ "podSelector": { "matchLabels": desired.selector(part) } });
 
-    let listeners = &desired.spec().listeners;
-    let anyone = listeners.iter().any(|listener| listener.network_policy_peers.is_empty());
-    let given: Vec<_> = listeners.iter().flat_map(|listener| listener.network_policy_peers.clone()).collect();
-    let clients = if anyone {
-        Vec::new()
-    } else {
-        // Masters of different groups exchange start times and the resolutions of transactions.
-        let all_brokers = json!({ "podSelector": { "matchLabels": desired.selector(Part::Brokers) } });
-        peers(&given, &with_stateless(desired, vec![all_brokers, operator(desired)]))
-    };
+    let mut clients = broker_clients(desired);
+    let relays = are_needed(desired)
+        .then(|| json!({ "podSelector": { "matchLabels": desired.selector(Part::Relays) } }));
+    if !clients.is_empty() {
+        clients.extend(relays.clone());
+    }
 
     let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
-    let rules = vec![
+    let mut rules = vec![
         rule(&of_clients, clients),
         rule(&[ha], vec![own_group]),
         rule(&[admin], vec![operator(desired)]),
         rule(&[health], Vec::new()),
     ];
+    let checks = |relays| json!({ "ports": [{ "port": listen, "protocol": "UDP" }], "from": [relays] });
+    rules.extend(relays.map(checks));
     policy(desired, part, &desired.names.group(group), rules)
+}
+
+/// Relays admit the brokers' clients. The rule names no ports, because not every network plugin supports a range.
+fn relays(desired: &Desired) -> Object {
+    let clients = broker_clients(desired);
+    let mut of_clients = json!({ "ports": [{ "protocol": "TCP" }] });
+    if !clients.is_empty() {
+        of_clients["from"] = json!(clients);
+    }
+
+    policy(desired, Part::Relays, &desired.names.relays(), vec![of_clients, rule(&[HEALTH], Vec::new())])
+}
+
+/// Returns the peers that may use a broker's client ports, or none if anyone may.
+fn broker_clients(desired: &Desired) -> Vec<Value> {
+    let listeners = &desired.spec().listeners;
+    if listeners.iter().any(|listener| listener.network_policy_peers.is_empty()) {
+        return Vec::new();
+    }
+
+    let given: Vec<_> = listeners.iter().flat_map(|listener| listener.network_policy_peers.clone()).collect();
+    // Masters of different groups exchange start times and the resolutions of transactions.
+    let all_brokers = json!({ "podSelector": { "matchLabels": desired.selector(Part::Brokers) } });
+    peers(&given, &with_stateless(desired, vec![all_brokers, operator(desired)]))
 }
 
 /// A role without its own peers uses those of the `internal` listener, so that it cannot be used to bypass them.

@@ -98,6 +98,7 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
         Part::Group(group) => (Kind::StatefulSet, desired.names.group(group)),
         Part::Controllers => (Kind::StatefulSet, desired.names.controllers()),
         Part::Stateless(role) => (Kind::Deployment, desired.names.stateless(role)),
+        Part::Relays => (Kind::DaemonSet, desired.names.relays()),
         _ => (Kind::StatefulSet, desired.names.name_servers()),
     };
     if let Some(set) = child(desired, kind, &set) {

@@ -94,6 +94,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "NoControllerLeader",
             "NoProxy",
             "NoGateway",
+            "NodeWithoutRelay",
             "StateLost",
             "RequestRefused",
             "PossibleLoss",
@@ -630,6 +631,13 @@ pub const MANUAL: &[Reason] = &[
          controllers and name servers while their node exists.",
         "Bring the node back. If it will not return, make sure that the machine is off, and run `kubectl delete node NODE`. \
          See docs/operate/maintenance.md#lost-node.",
+    ),
+    entry(
+        "NodeWithoutRelay",
+        "A listener has the type `NodeLocal`, and a running node has had no ready relay for a minute. Clients on that node \
+         cannot reach the brokers. `status.relay.nodesWithoutRelay` lists such nodes.",
+        "Do what the message says. If the node is full, set `relay.priorityClassName`. If Kubernetes does not create the \
+         pods, `kubectl describe daemonset NAME-relay` names the quota or the policy that rejects them.",
     ),
     entry(
         "NoGateway",

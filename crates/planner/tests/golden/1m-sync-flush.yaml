@@ -239,6 +239,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -251,6 +252,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -263,6 +265,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -275,6 +278,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -287,6 +291,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -299,6 +304,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -311,6 +317,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -323,6 +330,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
   one-sync-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -335,11 +343,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=one-sync-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d895afe38994bd12
+    gantry.rs/intent-hash: 23c0fcb35a58ab09
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
@@ -348,7 +357,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
-  name: one-sync-namesrv-84f98fa6
+  name: one-sync-namesrv-d6a5cc20
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -487,7 +496,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 63a3ddc8a3800c31
+    gantry.rs/intent-hash: 910429152ac95691
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
@@ -518,7 +527,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 6687a2dd5608390e
+        gantry.rs/template-hash: 824e6a1d42a23106
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: one-sync
@@ -637,7 +646,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: one-sync-namesrv-84f98fa6
+          name: one-sync-namesrv-d6a5cc20
         name: static
       - emptyDir: {}
         name: data

@@ -390,6 +390,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -402,6 +403,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -414,6 +416,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -426,6 +429,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -438,6 +442,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -450,6 +455,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -462,6 +468,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -474,6 +481,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
   two-slaves-async-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -486,11 +494,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-async-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b38d6b7beb9a20df
+    gantry.rs/intent-hash: c768edc9294a3022
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
@@ -499,7 +508,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
-  name: two-slaves-async-namesrv-dd7cbad7
+  name: two-slaves-async-namesrv-775533dc
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -761,7 +770,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: d9df1c120929c427
+    gantry.rs/intent-hash: 924bca5dce03190b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
@@ -792,7 +801,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: c094dc4e12aacf0f
+        gantry.rs/template-hash: 971e4b82795a0af2
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-async
@@ -911,7 +920,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-async-namesrv-dd7cbad7
+          name: two-slaves-async-namesrv-775533dc
         name: static
       - emptyDir: {}
         name: data

@@ -390,6 +390,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -402,6 +403,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -414,6 +416,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -426,6 +429,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -438,6 +442,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -450,6 +455,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -462,6 +468,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -474,6 +481,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
   two-slaves-sync-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -486,11 +494,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-slaves-sync-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: dca730bf6dc442f8
+    gantry.rs/intent-hash: a66aca9aead7cd48
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
@@ -499,7 +508,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
-  name: two-slaves-sync-namesrv-4567c314
+  name: two-slaves-sync-namesrv-33b617dc
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -761,7 +770,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: d7414fca48dbd595
+    gantry.rs/intent-hash: 204a587cf8100c4a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
@@ -792,7 +801,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 9c3797e631701ca0
+        gantry.rs/template-hash: 707d1f851fb4053c
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-sync
@@ -911,7 +920,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-sync-namesrv-4567c314
+          name: two-slaves-sync-namesrv-33b617dc
         name: static
       - emptyDir: {}
         name: data

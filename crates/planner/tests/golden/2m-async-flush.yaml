@@ -312,6 +312,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -324,6 +325,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -336,6 +338,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -348,6 +351,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -360,6 +364,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -372,6 +377,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -384,6 +390,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -396,6 +403,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
   two-async-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -408,11 +416,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-async-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 43fc2bb1745ff2fa
+    gantry.rs/intent-hash: 18d24be957648be0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
@@ -421,7 +430,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
-  name: two-async-namesrv-35098880
+  name: two-async-namesrv-02ceb091
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -682,7 +691,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0ef9ba95f91aeca5
+    gantry.rs/intent-hash: 5746755d5ad54e1a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
@@ -713,7 +722,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 036ee2b2463ed0c1
+        gantry.rs/template-hash: 65e74260ee5ee676
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-async
@@ -832,7 +841,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-async-namesrv-35098880
+          name: two-async-namesrv-02ceb091
         name: static
       - emptyDir: {}
         name: data

@@ -312,6 +312,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -324,6 +325,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -336,6 +338,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -348,6 +351,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -360,6 +364,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -372,6 +377,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -384,6 +390,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -396,6 +403,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
   two-sync-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -408,11 +416,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=two-sync-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 70bc870304a664ac
+    gantry.rs/intent-hash: e12ce380b3316011
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
@@ -421,7 +430,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
-  name: two-sync-namesrv-03e16274
+  name: two-sync-namesrv-e1549266
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -682,7 +691,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: b7bc22d278d0e7dc
+    gantry.rs/intent-hash: 845f75abbad8c8e6
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
@@ -713,7 +722,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 62c313b7c18755b0
+        gantry.rs/template-hash: 916e6078b3d3e4c4
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-sync
@@ -832,7 +841,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-sync-namesrv-03e16274
+          name: two-sync-namesrv-e1549266
         name: static
       - emptyDir: {}
         name: data

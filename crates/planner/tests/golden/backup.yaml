@@ -385,6 +385,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -397,6 +398,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -409,6 +411,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -421,6 +424,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -433,6 +437,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -445,6 +450,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -457,6 +463,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -469,6 +476,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -481,11 +489,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d8b856139669df2
+    gantry.rs/intent-hash: aa86c35cbb0ecbbf
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -494,7 +503,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
-  name: orders-namesrv-38badf50
+  name: orders-namesrv-488dc3d0
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -773,7 +782,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 19d7a4ecdfea68d6
+    gantry.rs/intent-hash: b588a78663a39395
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -804,7 +813,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 6cae0d3767fa30c4
+        gantry.rs/template-hash: 12121f051444699b
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
@@ -923,7 +932,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-namesrv-38badf50
+          name: orders-namesrv-488dc3d0
         name: static
       - emptyDir: {}
         name: data

@@ -468,6 +468,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -480,6 +481,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -492,6 +494,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -504,6 +507,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -516,6 +520,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -528,6 +533,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -540,6 +546,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -552,6 +559,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
   failover-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -564,11 +572,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=failover-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: fd5efa411d8c6c4c
+    gantry.rs/intent-hash: 61c3be88fcdaa4c0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
@@ -577,7 +586,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
-  name: failover-namesrv-e4d0998e
+  name: failover-namesrv-3e9147db
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -949,7 +958,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1ef8d8881eb0767e
+    gantry.rs/intent-hash: 76f494885c5c471e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
@@ -980,7 +989,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 5473175d698676b8
+        gantry.rs/template-hash: 5eeaf656985b4901
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: failover
@@ -1099,7 +1108,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: failover-namesrv-e4d0998e
+          name: failover-namesrv-3e9147db
         name: static
       - emptyDir: {}
         name: data

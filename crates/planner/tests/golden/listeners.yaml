@@ -621,6 +621,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -634,6 +635,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -647,6 +649,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -660,6 +663,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -673,6 +677,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -686,6 +691,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -699,6 +705,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -712,6 +719,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
   in-and-out-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -725,11 +733,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=in-and-out-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6dab524fae61fb07
+    gantry.rs/intent-hash: f6c65f7e1eeb98ea
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
@@ -738,7 +747,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
-  name: in-and-out-namesrv-6a497cff
+  name: in-and-out-namesrv-dd77441b
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1064,7 +1073,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9addfb02ee42ee1f
+    gantry.rs/intent-hash: 2872cbd1312abf97
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
@@ -1095,7 +1104,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 3dc22244456432b6
+        gantry.rs/template-hash: 31d3eb136566d57b
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: in-and-out
@@ -1217,7 +1226,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: in-and-out-namesrv-6a497cff
+          name: in-and-out-namesrv-dd77441b
         name: static
       - emptyDir: {}
         name: data

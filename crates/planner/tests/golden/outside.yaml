@@ -679,6 +679,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -692,6 +693,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -705,6 +707,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -718,6 +721,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -731,6 +735,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -744,6 +749,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -757,6 +763,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -770,6 +777,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
   outside-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -783,11 +791,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=outside-namesrv.messaging.svc.example.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8b33f283e9122bd8
+    gantry.rs/intent-hash: 2bee707f220d253f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
@@ -796,7 +805,7 @@ metadata:
     app.kubernetes.io/version: 0.2.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
-  name: outside-namesrv-a5fad459
+  name: outside-namesrv-9f30b7e1
   namespace: messaging
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1066,7 +1075,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1962dcd4bd9ecb23
+    gantry.rs/intent-hash: f3ff1537732b2d6a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
@@ -1097,7 +1106,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: e6ce6bd90c45377e
+        gantry.rs/template-hash: 0be1fb6ce627c6fe
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: outside
@@ -1222,7 +1231,7 @@ spec:
       terminationGracePeriodSeconds: 30
       volumes:
       - configMap:
-          name: outside-namesrv-a5fad459
+          name: outside-namesrv-9f30b7e1
         name: static
       - emptyDir: {}
         name: data

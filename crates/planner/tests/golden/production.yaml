@@ -619,6 +619,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -631,6 +632,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -643,6 +645,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -655,6 +658,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -667,6 +671,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -679,6 +684,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -691,6 +697,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -703,6 +710,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
   orders-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -715,11 +723,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=orders-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d8b856139669df2
+    gantry.rs/intent-hash: aa86c35cbb0ecbbf
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -728,7 +737,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
-  name: orders-namesrv-38badf50
+  name: orders-namesrv-488dc3d0
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -853,7 +862,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: dc95c045aa1a89e6
+    gantry.rs/intent-hash: 377012942dca38e3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -903,6 +912,14 @@ spec:
   - ports:
     - port: 5557
       protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: orders
+          gantry.rs/component: relay
+    ports:
+    - port: 10911
+      protocol: UDP
   podSelector:
     matchLabels:
       gantry.rs/cluster: orders
@@ -915,7 +932,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: f372046d360e479a
+    gantry.rs/intent-hash: 4eaa373b64603a57
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -965,6 +982,14 @@ spec:
   - ports:
     - port: 5557
       protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: orders
+          gantry.rs/component: relay
+    ports:
+    - port: 10911
+      protocol: UDP
   podSelector:
     matchLabels:
       gantry.rs/cluster: orders
@@ -977,7 +1002,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5c163751c47d12d2
+    gantry.rs/intent-hash: 24ccdbad72e5171f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -1027,11 +1052,55 @@ spec:
   - ports:
     - port: 5557
       protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: orders
+          gantry.rs/component: relay
+    ports:
+    - port: 10911
+      protocol: UDP
   podSelector:
     matchLabels:
       gantry.rs/cluster: orders
       gantry.rs/component: broker
       gantry.rs/group: "2"
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8db0cfb1a3b4cefd
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.2.0"
+    gantry.rs/cluster: orders
+    gantry.rs/component: relay
+  name: orders-relay
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - ports:
+    - protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: orders
+      gantry.rs/component: relay
   policyTypes:
   - Ingress
 ---
@@ -1192,10 +1261,155 @@ spec:
   unhealthyPodEvictionPolicy: IfHealthyBudget
 ---
 apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  annotations:
+    gantry.rs/intent-hash: a16d634dc155aae0
+  labels:
+    app.kubernetes.io/component: relay
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.2.0"
+    gantry.rs/cluster: orders
+    gantry.rs/component: relay
+  name: orders-relay
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: orders
+      gantry.rs/component: relay
+  template:
+    metadata:
+      annotations:
+        gantry.rs/relayed-groups: "32"
+        gantry.rs/template-hash: 74e3567ae4c5344c
+      labels:
+        app.kubernetes.io/component: relay
+        app.kubernetes.io/instance: orders
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.2.0"
+        gantry.rs/cluster: orders
+        gantry.rs/component: relay
+    spec:
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - relay
+        - >-
+          --broker-address=orders-broker-{group}-{ordinal}.orders-broker-hl.default.svc.cluster.local.:10911
+        - --broker-pod=default/orders-broker-{group}-{ordinal}
+        - --broker-service=orders-broker-{group}-{ordinal}.default.svc.cluster.local.
+        - --groups=32
+        - --log-format=json
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-broker:0.2.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: relay
+        ports:
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 100m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts: []
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      priorityClassName: system-node-critical
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: orders
+      terminationGracePeriodSeconds: 30
+      tolerations:
+      - operator: Exists
+      volumes: []
+  updateStrategy:
+    rollingUpdate:
+      maxSurge: 25%
+      maxUnavailable: 0
+    type: RollingUpdate
+---
+apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 17c01c47ea130a9a
+    gantry.rs/intent-hash: 1987da40aa322036
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -1226,7 +1440,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: e395a3039847d4b0
+        gantry.rs/template-hash: 4539f2f6d361d397
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
@@ -1350,7 +1564,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: orders-namesrv-38badf50
+          name: orders-namesrv-488dc3d0
         name: static
       - emptyDir: {}
         name: data

@@ -239,6 +239,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -251,6 +252,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -263,6 +265,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -275,6 +278,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -287,6 +291,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -299,6 +304,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -311,6 +317,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -323,6 +330,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
   quickstart-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -335,11 +343,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=quickstart-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a4b80bf35461d786
+    gantry.rs/intent-hash: f02a3ea936ec01c2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
@@ -348,7 +357,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
-  name: quickstart-namesrv-ba6d8788
+  name: quickstart-namesrv-aaff789d
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -570,7 +579,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1e2a8402cdc1f3b3
+    gantry.rs/intent-hash: 4d5899f4111b570e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
@@ -601,7 +610,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 0148d6812d4544cc
+        gantry.rs/template-hash: f93e14a2d50d4b06
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: quickstart
@@ -720,7 +729,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: quickstart-namesrv-ba6d8788
+          name: quickstart-namesrv-aaff789d
         name: static
       - emptyDir: {}
         name: data

@@ -346,6 +346,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -358,6 +359,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -370,6 +372,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -382,6 +385,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -394,6 +398,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -406,6 +411,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -418,6 +424,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -430,6 +437,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
   secured-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -442,11 +450,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=secured-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f950518173dc105e
+    gantry.rs/intent-hash: 7129592181f07f56
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
@@ -455,7 +464,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
-  name: secured-namesrv-a30a9608
+  name: secured-namesrv-67c83620
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -655,7 +664,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 47deab3471ea3440
+    gantry.rs/intent-hash: 5384b93c15e103e2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
@@ -686,7 +695,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 131f6352ef018fb6
+        gantry.rs/template-hash: babdb1d406941cf7
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: secured
@@ -805,7 +814,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: secured-namesrv-a30a9608
+          name: secured-namesrv-67c83620
         name: static
       - emptyDir: {}
         name: data

@@ -239,6 +239,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -251,6 +252,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -263,6 +265,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -275,6 +278,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -287,6 +291,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -299,6 +304,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -311,6 +317,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -323,6 +330,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
   mq-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -335,11 +343,12 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=mq-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 57265b440f5d8354
+    gantry.rs/intent-hash: 85e17840cb73011d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
@@ -348,7 +357,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
-  name: mq-namesrv-2afa8993
+  name: mq-namesrv-d4221b2e
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -674,7 +683,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 428b0c795d6d78ce
+    gantry.rs/intent-hash: efe1a40bb3f6c36b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
@@ -705,7 +714,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: ac95e9dbbdd82b19
+        gantry.rs/template-hash: 68ce2f0493ae4bf6
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: mq
@@ -824,7 +833,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: mq-namesrv-2afa8993
+          name: mq-namesrv-d4221b2e
         name: static
       - emptyDir: {}
         name: data

@@ -45,6 +45,7 @@ const CONTROLLER: Effect = Restart(&["controller"]);
 const PROXY: Effect = Restart(&["proxy"]);
 const GATEWAY: Effect = Restart(&["gateway"]);
 const CONSOLE: Effect = Restart(&["console"]);
+const RELAY: Effect = Restart(&["relay"]);
 const ALL: Effect = Restart(&["broker", "namesrv"]);
 
 /// Each leaf field of the spec, with a changed value and its expected effect.
@@ -205,6 +206,17 @@ fn login_rows() -> Vec<(&'static str, Value, Effect)> {
     vec![("console.trustedHeader", json!({ "name": "X-User", "from": ["::1"] }), CONSOLE)]
 }
 
+/// Rows for the relays.
+fn relay_rows() -> Vec<(&'static str, Value, Effect)> {
+    vec![
+        ("relay.resources", json!({ "requests": { "cpu": "1" } }), RELAY),
+        ("relay.priorityClassName", json!("high"), RELAY),
+        ("relay.nodeSelector", json!({ "pool": "shop" }), RELAY),
+        ("relay.tolerations", json!([{ "key": "shop", "operator": "Exists" }]), RELAY),
+        ("relay.podTemplate", json!({ "metadata": { "annotations": { "a": "b" } } }), RELAY),
+    ]
+}
+
 /// Rows for the proxy, gateway and console.
 fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
@@ -292,6 +304,7 @@ fn every_field_has_its_documented_effect() {
         (with_all_roles(), stateless_rows()),
         (with_users(), login_rows()),
         (with_archive(), archive_rows()),
+        (with_relays(), relay_rows()),
     ] {
         for (path, value, expected) in rows {
             check_change_class(path, &value, expected);
@@ -526,7 +539,8 @@ fn every_field_is_covered() {
     let schema = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut leaves = BTreeSet::new();
     collect(&schema["properties"]["spec"], "", &mut leaves);
-    let rows = [rows(), controller_rows(), stateless_rows(), login_rows(), archive_rows()].concat();
+    let rows =
+        [rows(), controller_rows(), stateless_rows(), login_rows(), archive_rows(), relay_rows()].concat();
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
@@ -621,6 +635,12 @@ fn with_all_roles() -> Value {
     manifest
 }
 
+fn with_relays() -> Value {
+    let mut manifest = base();
+    manifest["spec"]["listeners"][0]["type"] = json!("NodeLocal");
+    manifest
+}
+
 fn with_archive() -> Value {
     let mut manifest = base();
     manifest["spec"]["archive"] = json!({ "url": "s3://backups/own", "site": "a", "primary": "a" });
@@ -692,8 +712,13 @@ fn effect(before: &Validated, after: &Validated) -> Effect {
         (false, false) if restarts("controller") => return CONTROLLER,
         (false, false) => {}
     }
-    for (name, effect) in [("mq-proxy", PROXY), ("mq-gateway", GATEWAY), ("mq-console", CONSOLE)] {
-        let name = planner::object::ObjectRef::new(Kind::Deployment, name);
+    for (kind, name, effect) in [
+        (Kind::Deployment, "mq-proxy", PROXY),
+        (Kind::Deployment, "mq-gateway", GATEWAY),
+        (Kind::Deployment, "mq-console", CONSOLE),
+        (Kind::DaemonSet, "mq-relay", RELAY),
+    ] {
+        let name = planner::object::ObjectRef::new(kind, name);
         if before
             .get(&name)
             .zip(after.get(&name))

@@ -217,6 +217,7 @@ fn round_trip(kind: Kind, json: &Value) -> Option<Value> {
         Kind::Service => through::<core::v1::Service>(json),
         Kind::StatefulSet => through::<apps::v1::StatefulSet>(json),
         Kind::Deployment => through::<apps::v1::Deployment>(json),
+        Kind::DaemonSet => through::<apps::v1::DaemonSet>(json),
         Kind::HorizontalPodAutoscaler => through::<autoscaling::v2::HorizontalPodAutoscaler>(json),
         Kind::PodDisruptionBudget => through::<policy::v1::PodDisruptionBudget>(json),
         Kind::NetworkPolicy => through::<networking::v1::NetworkPolicy>(json),

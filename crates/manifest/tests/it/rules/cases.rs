@@ -151,7 +151,7 @@ fn cluster_cases() -> Vec<Case> {
             listeners(&[with_tls]),
         ),
         case(
-            "one listener must be named internal and have type PodIP, PodService or HostNetwork",
+            "one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork",
             listeners(&[listener("other", "NodePort", 20911)]),
             json!({ "listeners": [listener("internal", "NodePort", 20911)] }),
         ),

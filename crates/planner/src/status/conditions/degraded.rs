@@ -5,6 +5,7 @@ use manifest::cluster::status::{GroupState, GroupStatus};
 use crate::faults;
 use crate::observed::ObservedPvc;
 use crate::observed::deployments::deployments;
+use crate::observed::relays::ObservedRelays;
 use crate::plan::controllers::is_healthy;
 use crate::plan::initialization::cannot_elect;
 use crate::status::conditions::{ConditionState, View, first_blocking_fault, state};
@@ -69,6 +70,10 @@ impl View<'_, '_> {
             deployments(self.desired).find_map(|deployment| deployment.shortage()).filter(|_| !self.follows())
         {
             return state("True", reason, text);
+        }
+
+        if let Some(text) = ObservedRelays::of(self.desired).and_then(|relays| relays.shortage()) {
+            return state("True", "NodeWithoutRelay", text);
         }
 
         state("False", "AsExpected", "every server is ready and in sync")

@@ -3,6 +3,7 @@
 use manifest::cluster::status::{GroupState, GroupStatus};
 
 use crate::observed::deployments::deployments;
+use crate::plan::relays::SWITCHING_RELAYS;
 use crate::status::conditions::{ConditionState, View, is_leaving, state};
 use crate::status::is_ready;
 use crate::status::reasons::ROLLOUT_WAITS;
@@ -64,6 +65,10 @@ impl View<'_, '_> {
         let is_starting = !known && !self.groups.iter().all(is_ready);
         if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !is_starting) {
             return state("True", waiting.reason, waiting.message.clone());
+        }
+
+        if let Some(waiting) = self.waiting(&[SWITCHING_RELAYS]).filter(|_| !is_starting) {
+            return state("True", "RollingOut", waiting.message.clone());
         }
 
         match outcome.waiting.iter().find(|waiting| waiting.blocked) {
