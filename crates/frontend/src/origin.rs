@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use protocol::proxy_header::{self, ProxyHeader};
-use remoting::Networks;
+use remoting::{Networks, canonical};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
@@ -36,7 +36,7 @@ impl LoadBalancers {
     pub async fn origin(&self, socket: &mut TcpStream) -> io::Result<Origin> {
         socket.set_nodelay(true)?;
         let peer = socket.peer_addr()?;
-        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let peer = canonical(peer);
         let addr = if self.networks.contains(peer.ip()) {
             take_proxy_header(socket).await?.unwrap_or(peer)
         } else {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use daemon::addresses::bind_udp;
 use daemon::tasks::contain;
+use remoting::canonical;
 use settings::relay_ports::Destination;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -167,8 +168,4 @@ async fn release(client: SocketAddr, broker: SocketAddr) -> io::Result<()> {
 fn proxy_header(from: SocketAddr, to: SocketAddr) -> String {
     let family = if from.is_ipv4() { "TCP4" } else { "TCP6" };
     format!("PROXY {family} {} {} {} {}\r\n", from.ip(), to.ip(), from.port(), to.port())
-}
-
-fn canonical(address: SocketAddr) -> SocketAddr {
-    SocketAddr::new(address.ip().to_canonical(), address.port())
 }

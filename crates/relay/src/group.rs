@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use daemon::addresses::bind_udp;
+use remoting::canonical;
 use remoting::resolver::{self, Endpoint};
 use settings::relay_ports::MAX_REPLICAS;
 use tokio::net::UdpSocket;
@@ -115,7 +116,7 @@ impl<'a> Checker<'a> {
         let Some((ordinal, answer)) = Answer::decode(datagram) else { return };
         let Some(replica) = self.replicas.get_mut(usize::from(ordinal)) else { return };
 
-        if replica.member.on_answer(SocketAddr::new(from.ip().to_canonical(), from.port()), answer) {
+        if replica.member.on_answer(canonical(from), answer) {
             self.relay.answers.fetch_add(1, Relaxed);
             replica.answered_at = answer.is_expected_pod.then(Instant::now).or(replica.answered_at);
         }

@@ -53,7 +53,7 @@ pub use log_limit::LogRateLimiter;
 pub use mailbox::Mailbox;
 pub use networks::Networks;
 pub use protocol::signature::{Credentials, Secret, Signer};
-pub use server::{Service, serve, serve_tls};
+pub use server::{Service, canonical, serve, serve_tls};
 pub use slots::PeerClass;
 pub use tls;
 

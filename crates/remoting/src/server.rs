@@ -305,7 +305,7 @@ impl<S: Service> AcceptLoop<S> {
 }
 
 /// Converts the IPv4-mapped address of a peer on a dual-stack listener to IPv4.
-pub(crate) fn canonical(addr: SocketAddr) -> SocketAddr {
+pub fn canonical(addr: SocketAddr) -> SocketAddr {
     SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }
 

@@ -159,7 +159,7 @@ impl Master {
 
             match accepted {
                 Ok((stream, addr)) if self.slots.available_permits() > 0 => {
-                    let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
+                    let addr = remoting::canonical(addr);
                     connections.spawn(remoting::containment::contain(self.clone().send_to(
                         stream,
                         pending.admit(addr.ip()).await,

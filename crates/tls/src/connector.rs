@@ -67,7 +67,9 @@ impl Connector {
     /// # Errors
     /// The connection failed, or cannot be protected as the policy requires.
     pub async fn connect(&self, remote: &impl Remote) -> io::Result<Socket> {
-        let (mut tcp, policy) = (dial(remote).await?, self.policy());
+        let mut tcp = dial(remote).await?;
+        let policy = self.policy();
+
         if policy.internal == Mode::Enforcing || policy.member_sides().is_some() {
             match handshake(&policy, Kind::Member, tcp, remote).await {
                 Err(_) if policy.internal == Mode::Permissive => tcp = dial(remote).await?,
