@@ -4,6 +4,7 @@
 //! rest of a read that its receiver could not take, and reads no more until that is written.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -53,7 +54,7 @@ pub(crate) async fn both_ways(client: &mut Socket, broker: &mut Socket) -> io::R
 #[derive(Default)]
 struct Direction {
     /// Bytes that were read, but not yet written.
-    rest: Vec<u8>,
+    rest: VecDeque<u8>,
     is_closed: bool,
 }
 
@@ -64,9 +65,18 @@ impl Direction {
             if self.rest.is_empty() {
                 ready!(BUFFER.with_borrow_mut(|buffer| self.poll_pass_on(cx, from, to, buffer)))?;
             } else {
-                let written = ready!(Pin::new(&mut *to).poll_write(cx, &self.rest))?;
-                self.rest = self.rest[written..].to_vec();
+                ready!(self.poll_write_rest(cx, to))?;
             }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_write_rest(&mut self, cx: &mut Context<'_>, to: &mut Socket) -> Poll<io::Result<()>> {
+        let written = ready!(Pin::new(to).poll_write(cx, self.rest.make_contiguous()))?;
+        self.rest.drain(..written);
+
+        if self.rest.is_empty() {
+            self.rest.shrink_to_fit();
         }
         Poll::Ready(Ok(()))
     }
@@ -91,7 +101,7 @@ impl Direction {
             Poll::Ready(written) => written,
             Poll::Pending => 0,
         };
-        self.rest.extend_from_slice(&bytes[written..]);
+        self.rest.extend(&bytes[written..]);
         Poll::Ready(Ok(()))
     }
 }
