@@ -1,7 +1,8 @@
 //! Ends working connections gracefully, so that their clients connect again by a better way. That applies to:
 //!
 //! - connections from before the switch to relays (`relayedSince`), which no relay protects;
-//! - connections that a relay asks for, because it stops or because their own broker is back.
+//! - connections that a relay asks for, because it stops or because their own broker is back;
+//! - connections that a [redirect](super::redirected) may have left on a slave.
 //!
 //! A move must fail no send. A producer that does not follow `GO_AWAY` therefore moves only when it pauses.
 

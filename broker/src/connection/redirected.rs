@@ -10,7 +10,7 @@
 //! - On the master, a connection in use has the right address. A quiet one is ended, unless it is the only one that
 //!   keeps its client in a group.
 //! - On a member that has not been the master for two route refreshes, requests for the master show a wrong address, and
-//!   the other connections are cheap to open again. All are ended.
+//!   the other connections are cheap to open again. All are [moved](super::moves).
 //!
 //! A connection ends as in a shutdown, and the client connects again with its next request.
 
@@ -18,6 +18,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::moves::MOVE_TOKEN;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 
@@ -68,7 +69,7 @@ pub fn review(broker: &Broker, review: Review) {
     let affected =
         broker.accepted.select(|accepted_s| periods.iter().any(|period| period.contains(&accepted_s)));
     if review.not_master_for >= ROUTES_REFRESHED {
-        affected.iter().for_each(|(_, mailbox)| mailbox.drain());
+        affected.iter().for_each(|(_, mailbox)| mailbox.token(MOVE_TOKEN));
     } else if !affected.is_empty() {
         let needed = blocking(|| broker.clients.needed_connections(review.turn));
         let spare = affected.iter().filter(|(id, _)| !needed.contains(id));

@@ -133,6 +133,10 @@ async fn former_master_ends_all_connections_of_the_redirect_once_routes_are_refr
     assert_ends(&mut producer).await;
     assert_ends(&mut consumer).await;
     until("they are forgotten", || fixture.open_connections() == 0).await;
+
+    // This broker may become the master before the consumer's next heartbeat.
+    fixture.review();
+    assert_eq!(fixture.member.broker.clients.consumer_ids("G"), ["once"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -148,8 +152,18 @@ async fn connection_from_outside_a_redirect_stays() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn switch_to_relays_moves_a_producer_without_go_away_only_when_it_pauses() {
+    assert_old_producer_moves_when_it_pauses(Fixture::before_relays().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn former_master_moves_a_producer_without_go_away_only_when_it_pauses() {
+    let mut fixture = Fixture::start(true).await;
+    fixture.review.not_master_for = Duration::from_secs(60);
+    assert_old_producer_moves_when_it_pauses(fixture).await;
+}
+
+async fn assert_old_producer_moves_when_it_pauses(mut fixture: Fixture) {
     const JAVA_4_9_8: i32 = 409;
-    let mut fixture = Fixture::before_relays().await;
     let mut current = fixture.producer().await;
     let mut old = fixture.member.connect().await;
     old.version = JAVA_4_9_8;
