@@ -99,6 +99,18 @@ fn live_plan_rejects_what_the_api_server_would() {
 }
 
 #[test]
+fn live_plan_needs_no_permission_for_daemon_sets() {
+    for (kind, exit_code) in [("daemonsets", 2), ("statefulsets", 1)] {
+        let server = server();
+        server.store.lock().failures.insert(format!("GET /apis/apps/v1/namespaces/messaging/{kind}"), 403);
+        server.file("new.yaml", &document(&[("brokers.groups", json!(3))]));
+
+        let output = server.gantry(&["plan", "new.yaml", "--live"]);
+        assert_eq!(output.status.code(), Some(exit_code), "{kind}: {}", combined_output(&output));
+    }
+}
+
+#[test]
 fn live_plan_rejects_a_name_conflict() {
     let server = server();
     let services = "/api/v1/namespaces/messaging/services/mq-broker-2-0";
