@@ -50,9 +50,11 @@ pub fn decide(
             }
             plan
         }
-        Err(problems) => {
-            Plan { status: planner::rejected_status(&problems, observed, now), ..Plan::default() }
-        }
+        Err(problems) => Plan {
+            status: planner::rejected_status(&problems, observed, now),
+            steps: planner::open_closed_services(observed),
+            ..Plan::default()
+        },
     };
 
     // Do not fall back if the rejected spec pauses the cluster, or if the cluster is being deleted.

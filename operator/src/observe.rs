@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use crate::api;
 use crate::caches::{Cache, Cacheable, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
-use crate::members::{AdminPort, Caller, Groups, Members, ProbeResults, Probes, Secret, Token};
+use crate::members::{AdminPort, Caller, Groups, Members, NameServer, ProbeResults, Probes, Secret, Token};
 use crate::state::ClusterState;
 
 /// Container port names.
@@ -248,6 +248,7 @@ impl Observer {
             claims: std::mem::take(&mut view.claims),
             members: responses.members,
             controllers: responses.controllers,
+            listed_masters: responses.listed_masters,
             storage_classes: std::mem::take(&mut view.storage_classes),
             nodes: std::mem::take(&mut view.nodes),
             volumes: std::mem::take(&mut view.volumes),
@@ -339,8 +340,20 @@ impl Addresses {
         Probes {
             mounted: servers.map(|(pod, _)| (pod.clone(), self.address(pod, HEALTH))).collect(),
             controllers: ports(Part::Controllers),
+            name_servers: self.name_servers_to_query(),
             ..Probes::of(ports(Part::Brokers), &self.groups())
         }
+    }
+
+    /// With controllers, they know which masters are lost.
+    fn name_servers_to_query(&self) -> Vec<(String, Option<NameServer>)> {
+        if self.pods_of(Part::Controllers).next().is_some() {
+            return Vec::new();
+        }
+
+        let with_caller = |address| NameServer { address, caller: self.caller.clone() };
+        let pods = self.pods_of(Part::NameServers);
+        pods.map(|pod| (pod.clone(), self.address(pod, NAME_SERVER).map(with_caller))).collect()
     }
 
     /// Returns the admin port of each controller that has one, by pod.

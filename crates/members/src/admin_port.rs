@@ -144,7 +144,7 @@ impl AdminPorts {
 
     /// Runs an exchange under the concurrency limit. Its time starts with its permit, so that calls to unreachable
     /// members do not make the others look unreachable too.
-    async fn bounded<T>(
+    pub(super) async fn bounded<T>(
         &self,
         time_limit: Duration,
         exchange: impl Future<Output = Result<T, String>>,

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
 use planner::step::ControllerCommand;
 
-use crate::{AdminPort, DrainTarget, Members, MetadataCopy, UpdateError};
+use crate::{AdminPort, DrainTarget, Members, MetadataCopy, NameServer, UpdateError};
 
 /// Fake members: their preset responses and the calls they received.
 #[derive(Debug, Default)]
@@ -26,6 +26,8 @@ pub struct Responses {
     pub status: BTreeMap<SocketAddr, ObservedBroker>,
     /// By admin address.
     pub controllers: BTreeMap<SocketAddr, ObservedController>,
+    /// By address of the name server.
+    pub listed_masters: BTreeMap<SocketAddr, BTreeSet<String>>,
     /// By health address.
     pub mounted: BTreeMap<SocketAddr, i64>,
     /// By name of the group's master.
@@ -62,6 +64,10 @@ impl FakeMembers {
 impl Members for FakeMembers {
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
         self.query(at, |responses| &responses.status)
+    }
+
+    fn listed_masters(&self, at: &NameServer) -> BoxFuture<'_, Observation<BTreeSet<String>>> {
+        ready(preset(self.responses.lock().listed_masters.get(&at.address))).boxed()
     }
 
     fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {

@@ -36,7 +36,7 @@ pub mod quotas;
 pub mod remote;
 mod secret;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -59,6 +59,13 @@ pub struct AdminPort {
     pub address: SocketAddr,
     /// `token` of the Secret `<cluster>-internal`.
     pub token: Token,
+    pub caller: Caller,
+}
+
+/// The client port of a name server, with the credentials for it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameServer {
+    pub address: SocketAddr,
     pub caller: Caller,
 }
 
@@ -123,6 +130,9 @@ pub enum UpdateError {
 pub trait Members: Send + Sync {
     /// Queries a broker's status.
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>>;
+
+    /// Queries the broker names for which a name server has a master.
+    fn listed_masters(&self, at: &NameServer) -> BoxFuture<'_, Observation<BTreeSet<String>>>;
 
     /// Queries, at a server's health port, which revision of the Secret `<cluster>-access` it has loaded.
     fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>>;

@@ -1,15 +1,15 @@
 //! The queries that are sent to a cluster's members before each plan, their order, and their results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use futures::StreamExt;
-use futures::future::{BoxFuture, OptionFuture, join, join_all};
+use futures::future::{BoxFuture, OptionFuture, join, join_all, join3};
 use planner::observed::{
     GroupState, GroupStatus, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedPod,
 };
 
-use crate::{AdminPort, Caller, DrainTarget, Master, Members, MetadataCopy};
+use crate::{AdminPort, Caller, DrainTarget, Master, Members, MetadataCopy, NameServer};
 
 /// The maximum number of concurrent status queries to one cluster.
 const MAX_CONCURRENT_PROBES: usize = 32;
@@ -46,6 +46,8 @@ pub struct Probes {
     pub status: Vec<(String, Option<AdminPort>)>,
     /// By controller.
     pub controllers: Vec<(String, Option<AdminPort>)>,
+    /// By pod. They are queried only if a broker does not respond.
+    pub name_servers: Vec<(String, Option<NameServer>)>,
     /// Health ports by pod, while a new revision of the Secret `<cluster>-access` is propagating.
     pub mounted: Vec<(String, Option<SocketAddr>)>,
     /// By index of each draining group.
@@ -61,6 +63,8 @@ pub struct ProbeResults {
     pub members: BTreeMap<String, Observation<ObservedBroker>>,
     /// By controller.
     pub controllers: BTreeMap<String, Observation<ObservedController>>,
+    /// The broker names that have a master, by name server.
+    pub listed_masters: BTreeMap<String, Observation<BTreeSet<String>>>,
     /// The loaded revision of the Secret `<cluster>-access`, by pod.
     pub mounted: BTreeMap<String, Observation<i64>>,
     /// By index of each draining broker group.
@@ -162,14 +166,27 @@ impl Probes {
         // Run these concurrently, because an unreachable member takes its full timeout.
         let drains = join_all(query_each(&self.drains, |draining| members.drain(draining)));
         let copies = join_all(query_each(&self.copies, |copying| members.count_missing_metadata(copying)));
-        let (drains, copies) = join(drains, copies).await;
+        let listed_masters = self.list_masters(members, &status);
+        let (drains, copies, listed_masters) = join3(drains, copies, listed_masters).await;
         ProbeResults {
             members: status,
+            listed_masters,
             mounted,
             controllers: controllers.into_iter().collect(),
             drains: drains.into_iter().collect(),
             copies: copies.into_iter().collect(),
         }
+    }
+
+    async fn list_masters(
+        &self,
+        members: &dyn Members,
+        brokers: &BTreeMap<String, Observation<ObservedBroker>>,
+    ) -> BTreeMap<String, Observation<BTreeSet<String>>> {
+        if brokers.values().all(|response| response.known().is_some()) {
+            return BTreeMap::new();
+        }
+        join_all(query_each(&self.name_servers, |at| members.listed_masters(at))).await.into_iter().collect()
     }
 }
 
@@ -217,6 +234,10 @@ mod tests {
     impl Members for Slow {
         fn status(&self, _: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
             self.respond("status?", "status")
+        }
+
+        fn listed_masters(&self, _: &NameServer) -> BoxFuture<'_, Observation<BTreeSet<String>>> {
+            unreachable!()
         }
 
         fn secret_revision(&self, _: SocketAddr) -> BoxFuture<'_, Observation<i64>> {
@@ -320,6 +341,7 @@ mod tests {
         };
         let probes = Probes {
             controllers: Vec::new(),
+            name_servers: Vec::new(),
             mounted: Vec::new(),
             status: vec![("g-0".to_owned(), Some(port)), ("nowhere".to_owned(), None)],
             drains: vec![(0, Some(draining)), (1, None)],

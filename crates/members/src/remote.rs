@@ -1,12 +1,12 @@
 //! The [`Members`] implementation for real clusters: HTTP to admin ports and the remoting protocol for everything else,
 //! with timeouts and concurrency limits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Connections;
+use client::{Connections, namesrv};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -14,6 +14,7 @@ use planner::observed::{
     ExclusiveMetadata, IdleGroup, Observation, ObservedBroker, ObservedController, ObservedDrain,
 };
 use planner::step::ControllerCommand;
+use protocol::bodies::route::MASTER_ID;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 use tracing::debug;
@@ -23,10 +24,12 @@ use crate::copying::{self, CopyError};
 use crate::drain::remaining::{Outstanding, outstanding};
 use crate::drain::{self, Inspection, ProducerRoutes, QueryError};
 use crate::idle::IdleTimes;
-use crate::{AdminPort, Caller, DrainTarget, Members, MetadataCopy, UpdateError};
+use crate::{AdminPort, Caller, DrainTarget, Members, MetadataCopy, NameServer, UpdateError};
 
 /// The timeout of a drain check or a metadata comparison, including the wait for a permit.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout for a name server's list of brokers. A lost name server delays each reconcile by this time.
+const LIST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for creating topics and groups. The next reconcile creates the rest.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of concurrent calls to admin ports. After the loss of a node, each of a hundred clusters has a few
@@ -73,6 +76,26 @@ impl RemoteMembers {
             Ok(work(caller.connections()).await)
         };
         timeout(time_limit, task).await.map_err(|_| format!("not done within {}s", time_limit.as_secs()))?
+    }
+
+    async fn observe_masters(&self, at: NameServer) -> Observation<BTreeSet<String>> {
+        let query = async {
+            let client = at.caller.connections().to(&at.address.to_string()).await;
+            let client = client.map_err(|error| error.to_string())?;
+            namesrv::cluster_info(&client).await.map_err(|error| error.to_string())
+        };
+
+        match self.ports.bounded(LIST_TIMEOUT, query).await {
+            Ok(info) => {
+                let groups = info.broker_addr_table.into_values();
+                let with_master = groups.filter(|group| group.broker_addrs.contains_key(&MASTER_ID));
+                Observation::Known(with_master.map(|group| group.broker_name).collect())
+            }
+            Err(why) => {
+                debug!(address = %at.address, "no list of brokers: {why}");
+                Observation::Unknown
+            }
+        }
     }
 
     async fn observe_drain(&self, draining: DrainTarget) -> Observation<ObservedDrain> {
@@ -147,6 +170,10 @@ where
 impl Members for RemoteMembers {
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Observation<ObservedBroker>> {
         self.ports.status(at.clone()).boxed()
+    }
+
+    fn listed_masters(&self, at: &NameServer) -> BoxFuture<'_, Observation<BTreeSet<String>>> {
+        self.observe_masters(at.clone()).boxed()
     }
 
     fn secret_revision(&self, at: SocketAddr) -> BoxFuture<'_, Observation<i64>> {

@@ -129,6 +129,12 @@ impl<'a> Desired<'a> {
         manifest::has_secure_port(self.spec()).then(|| self.ports(group).listen - 1)
     }
 
+    /// Returns all ports on which a group's brokers serve clients.
+    pub(crate) fn client_ports(&self, group: u32) -> Vec<i32> {
+        let listen = self.ports(group).listen;
+        [listen, listen - 2].into_iter().chain(self.secure_port(group)).collect()
+    }
+
     /// Whether a listener's Services must target the TLS-only port.
     ///
     /// Members use the `internal` listener too, so it switches only after the access Secret has the mode. Other

@@ -76,6 +76,8 @@ pub const CONTROLLER_MODE: &str = "gantry.rs/controlled";
 pub const REDIRECTED_SINCE: &str = "gantry.rs/turned-since";
 /// On a member's Service: when its last redirect began and ended, as `SINCE/UNTIL`.
 pub const LAST_REDIRECT: &str = "gantry.rs/last-redirect";
+/// On the Service of a lost fixed master: its pod and when the Service was closed, as `POD TIME`.
+pub const LOST_MASTER: &str = "gantry.rs/lost-master";
 /// On a Service that selects one broker: the epoch and the time of the last change of its selector.
 pub const SELECTED: &str = "gantry.rs/selected";
 /// On a member's Service that selects relays: when it got its `internalTrafficPolicy`.

@@ -43,6 +43,9 @@ pub mod status;
 pub mod step;
 
 pub use k8s_openapi::jiff::Timestamp;
-pub use plan::{Redirect, closed_window, difference_hash, failover_redirects, objects, plan, same_quantity};
+pub use plan::{
+    Redirect, closed_window, difference_hash, failover_redirects, objects, open_closed_services, plan,
+    same_quantity,
+};
 pub use resources::child::add_common_metadata;
 pub use status::invalid::rejected_status;

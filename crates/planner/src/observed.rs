@@ -96,6 +96,9 @@ pub struct Observed {
     pub members: BTreeMap<String, Observation<ObservedBroker>>,
     /// Each controller's status, by pod.
     pub controllers: BTreeMap<String, Observation<ObservedController>>,
+    /// The broker names for which each name server has a master, by pod. Queried only while a broker of a cluster
+    /// without controllers does not respond.
+    pub listed_masters: BTreeMap<String, Observation<BTreeSet<String>>>,
     /// Unknown if the read failed or the operator lacks permission.
     pub storage_classes: Observation<BTreeMap<String, ObservedStorageClass>>,
     /// Nodes by name. Unknown if the read failed or the operator lacks permission.

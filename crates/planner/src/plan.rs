@@ -28,6 +28,7 @@ use restarts::{PriorRestarts, decide_rollout, restart, restart_name_servers, rol
 use states::decide_groups;
 use topology::decide_topology;
 
+pub use closed_services::open_closed_services;
 pub use ensure::{difference_hash, same_quantity};
 pub(crate) use restarts::OTHERS_FIRST;
 pub use service_redirect::{Redirect, failover_redirects};
@@ -39,6 +40,7 @@ mod applied_config;
 pub(crate) mod archive;
 mod children;
 mod claims;
+pub(crate) mod closed_services;
 mod controller_commands;
 pub(crate) mod controllers;
 mod delete;
@@ -116,11 +118,13 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
 
     outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
     if desired.is_paused() {
+        outcome.steps = open_closed_services(observed);
         return outcome;
     }
 
     outcome.rejections = check(desired, members);
     if !outcome.rejections.is_empty() {
+        outcome.steps = open_closed_services(observed);
         return outcome;
     }
 

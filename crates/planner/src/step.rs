@@ -29,8 +29,8 @@ pub struct Plan {
     pub waiting: Vec<Waiting>,
     /// The status to write after all steps are executed. Unchanged conditions keep their transition times.
     pub status: ClusterStatus,
-    /// Whether the manifest cannot be applied to this cluster. No steps are planned then, and the conditions give the
-    /// reason.
+    /// Whether the manifest cannot be applied to this cluster. The conditions then give the reason, and the only steps
+    /// are those of [`crate::open_closed_services`].
     pub rejected: bool,
 }
 

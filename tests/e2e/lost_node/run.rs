@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tests::application_ledger::outage::LONGEST_USUAL_GAP;
 
-use super::application::{Application, Sample, now};
+use super::application::{Application, Kind, Sample, now};
 use super::rows::{Fault, Row};
 use super::servers::{self, Master};
 use super::table::{Cut, Outcome};
@@ -211,10 +211,10 @@ impl<'a> Run<'a> {
         brokers
     }
 
-    /// Returns the bounded producers whose recent sends have not all succeeded.
+    /// Returns the producers that could use another broker group, but whose recent sends have not all succeeded.
     fn failing_producers(&self, brokers: &[String]) -> Vec<String> {
         let mut samples = self.application.samples(now() - WITHOUT_FAILURE..now(), brokers);
-        samples.retain(|sample| self.row.bounded.contains(&sample.kind));
+        samples.retain(|sample| matches!(sample.kind, Kind::Sync | Kind::Async | Kind::Grpc));
         samples.retain(|Sample { effect, .. }| !effect.failures.is_empty() || !effect.pause().has_ended);
         samples.into_iter().map(|sample| sample.client).collect()
     }

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use ::members::documents::{Session, Target};
-use ::members::{DrainTarget, Group, Master, Members, MetadataCopy, RemoteMembers};
+use ::members::{DrainTarget, Group, Master, Members, MetadataCopy, NameServer, RemoteMembers};
 use manifest::cluster::status::GroupState;
 use planner::documents::PlanInput;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain};
@@ -17,6 +17,7 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{EncodeExt, Fields, NoFields};
+use rustix::process::Signal;
 use testkit::ports::reserve;
 use testkit::wait::until;
 use tests::cluster::Cluster;
@@ -93,6 +94,31 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
     let facts = client.drain(&DrainTarget { master: elsewhere, ..draining });
     assert_eq!(facts, Observation::Unknown, "another broker has the address");
+}
+
+#[test]
+fn name_server_lists_a_broker_group_only_while_its_master_is_registered() {
+    let cluster = Cluster::start("drains", &Options { groups: 2, replicas: 2, ..Options::default() });
+    let client = BlockingMembers::new();
+    let listed = |address| {
+        let query = client.members.listed_masters(&NameServer { address, caller: Default::default() });
+        client.runtime.block_on(query)
+    };
+    let until_listed = |groups: &[u32]| {
+        let names = Observation::Known(groups.iter().map(|group| master(&cluster, *group).name).collect());
+        until("the masters to be listed", || {
+            (listed(cluster.name_server(0).parse().unwrap()) == names).then_some(())
+        });
+    };
+    until_listed(&[0, 1]);
+
+    // A suspended `gantry up` does not restart the master.
+    cluster.gantry().signal(Signal::STOP);
+    cluster.kill(&cluster.broker_member(0));
+    until_listed(&[1]);
+    cluster.gantry().signal(Signal::CONT);
+
+    assert_eq!(listed(reserve()), Observation::Unknown);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ControllerStorage, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -37,8 +38,19 @@ pub(crate) struct GroupTopology {
     pub(crate) stores: BTreeMap<u32, String>,
     /// Maps each member whose Services are redirected to the member that they point to.
     pub(crate) redirects: BTreeMap<u32, u32>,
+    pub(crate) lost_master: Option<LostMaster>,
     /// Volume claim template of the group's StatefulSet.
     pub(crate) volume: VolumeTemplate,
+}
+
+/// A lost master that nothing replaces. See [`crate::plan::closed_services`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct LostMaster {
+    pub(crate) pod: String,
+    /// When its Services were first closed.
+    pub(crate) since: Timestamp,
+    /// The name server that its Services select, while they are closed.
+    pub(crate) refused_by: Option<String>,
 }
 
 /// The fields of a volume claim template that a manifest can change.
@@ -113,6 +125,7 @@ impl Topology {
             permission: READ_WRITE,
             stores: BTreeMap::new(),
             redirects: BTreeMap::new(),
+            lost_master: None,
             volume: VolumeTemplate::of(&desired.spec().brokers.storage),
         };
 

@@ -6,6 +6,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::GroupState;
 use serde_json::Value;
 
+use super::closed_services::{CLOSED_EVENT, is_closed};
 use super::{access, ensure, volumes};
 use crate::desired::Desired;
 use crate::labels::group_of;
@@ -102,6 +103,14 @@ fn update(
         step.reason =
             format!("all replicas of broker group {group} stop, and start again in mode Controller");
         step.event = Some(MIGRATION_EVENT);
+    }
+
+    if is_closed(&object.json) && !is_closed(&observed.json) && !observed.orphan {
+        step.reason = format!(
+            "{} refuses connections because its master is lost, so that producers use another broker group",
+            object.reference
+        );
+        step.event = Some(CLOSED_EVENT);
     }
 
     step

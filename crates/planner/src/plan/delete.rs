@@ -22,6 +22,11 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
         return Err(protected());
     }
     if desired.orphans_children() {
+        let steps = super::open_closed_services(desired.observed);
+        if !steps.is_empty() {
+            return Ok(steps);
+        }
+
         let reason = "the cluster is deleted with --cascade=orphan: its pods keep running";
         return Ok(vec![Step::non_disruptive(Action::RemoveFinalizer, reason)]);
     }

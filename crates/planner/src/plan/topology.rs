@@ -10,7 +10,7 @@ use super::applied_config::{name_servers_since, permission_since};
 use super::name_servers::{self, NameServers};
 use super::replicas::{self, Replicas};
 use super::rollout::{RestartMethod, RolloutDecision};
-use super::{controllers, identity, scale_out, service_redirect, volumes};
+use super::{closed_services, controllers, identity, scale_out, service_redirect, volumes};
 use crate::desired::Desired;
 use crate::desired::topology::{GroupTopology, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
 use crate::labels::{REPLACE, STORE_ID};
@@ -83,9 +83,11 @@ pub(super) fn decide_topology(
         let stores = stores(desired, group, index, addressed, outcome);
         let volume = volumes.template.clone();
         let redirects = service_redirect::decide(desired, group, index, addressed, decision);
-        topology
-            .groups
-            .insert(index, GroupTopology { replicas, addressed, permission, stores, redirects, volume });
+        let lost_master = closed_services::decide(desired, index);
+        topology.groups.insert(
+            index,
+            GroupTopology { replicas, addressed, permission, stores, redirects, lost_master, volume },
+        );
         all_volumes.insert(index, volumes);
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Per-pod Services also publish unready addresses, because the name servers decide which broker gets traffic. With
 //! elected masters, the Service of an unavailable member is redirected to the master, unless it selects the relays.
+//! That of a lost fixed master is [closed](crate::plan::closed_services).
 
 use std::collections::BTreeMap;
 
@@ -14,10 +15,11 @@ use super::broker_selector::{BrokerService, Selection};
 use super::relays;
 use super::service::{cluster_ip, external, headless, port};
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
-use crate::labels::{CLUSTER, POD_NAME, Part, RELAYED_SINCE};
+use crate::desired::topology::{GroupTopology, Topology};
+use crate::labels::{CLUSTER, LOST_MASTER, POD_NAME, Part, RELAYED_SINCE};
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
+use crate::plan::closed_services::can_close;
 use crate::plan::relays::{Path, decide_path};
 use crate::resources::child::{annotated, object};
 
@@ -26,9 +28,9 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     for (group, group_topology) in &topology.groups {
         for ordinal in 0..group_topology.addressed {
             let listeners = desired.spec().listeners.iter();
-            let redirect = group_topology.redirects.get(&ordinal).copied();
             objects.extend(
-                listeners.filter_map(|listener| pod_service(desired, *group, ordinal, redirect, listener)),
+                listeners
+                    .filter_map(|listener| pod_service(desired, *group, ordinal, group_topology, listener)),
             );
         }
         if desired.spec().master_service.enabled {
@@ -59,7 +61,7 @@ fn pod_service(
     desired: &Desired,
     group: u32,
     ordinal: u32,
-    redirect: Option<u32>,
+    topology: &GroupTopology,
     listener: &Listener,
 ) -> Option<Object> {
     let ports = both_ports(desired, group, listener);
@@ -68,8 +70,15 @@ fn pod_service(
         return Some(relayed);
     }
 
-    let redirect = redirect.filter(|_| can_redirect(listener));
-    let selection = service.select(desired, redirect.unwrap_or(ordinal));
+    let redirect = topology.redirects.get(&ordinal).copied().filter(|_| can_redirect(listener));
+    let mut selection = service.select(desired, redirect.unwrap_or(ordinal));
+    if let Some(lost) = &topology.lost_master
+        && lost.pod == selection.pod
+        && can_close(listener)
+    {
+        selection.annotations[LOST_MASTER] = json!(format!("{} {}", lost.pod, lost.since));
+        selection.pod = lost.refused_by.clone().unwrap_or(selection.pod);
+    }
     let selector = pod_selector(desired, selection.pod);
 
     let mut annotations = json!({});

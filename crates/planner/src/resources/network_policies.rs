@@ -16,7 +16,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().network_policy.enabled {
         return Vec::new();
     }
-    let mut objects = vec![name_servers(desired)];
+    let mut objects = vec![name_servers(desired, topology)];
     objects.extend(topology.controllers.as_ref().map(|_| controllers(desired)));
     objects.extend(topology.groups.keys().map(|group| brokers(desired, *group)));
     objects.extend(are_needed(desired).then(|| relays(desired)));
@@ -25,7 +25,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
 }
 
 /// Brokers, the operator and other name servers connect to the port of the `internal` listener.
-fn name_servers(desired: &Desired) -> Object {
+fn name_servers(desired: &Desired, topology: &Topology) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
     let own_pods =
         with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
@@ -36,6 +36,13 @@ fn name_servers(desired: &Desired) -> Object {
         rules.push(rule(&[port], peers));
     }
     rules.push(rule(&[HEALTH], Vec::new()));
+
+    // A policy drops packets silently, so the connections to a closed Service must pass it to be refused.
+    let closed = topology
+        .groups
+        .iter()
+        .filter(|(_, group)| group.lost_master.as_ref().is_some_and(|lost| lost.refused_by.is_some()));
+    rules.extend(closed.map(|(index, _)| rule(&desired.client_ports(*index), broker_clients(desired))));
 
     policy(desired, Part::NameServers, &desired.names.name_servers(), rules)
 }
@@ -71,9 +78,8 @@ fn brokers(desired: &Desired, group: u32) -> Object {
         clients.extend(relays.clone());
     }
 
-    let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
     let mut rules = vec![
-        rule(&of_clients, clients),
+        rule(&desired.client_ports(group), clients),
         rule(&[ha], vec![own_group]),
         rule(&[admin], vec![operator(desired)]),
         rule(&[health], Vec::new()),

@@ -16,7 +16,7 @@ use crate::settings::RunArguments;
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/gantry-system/leases/gantry-operator";
 const ADMIN_PORT: u16 = 5558;
 
-/// A settled cluster `c` in mode `Controller`, whose member 0 is the master and whose controller 0 is the leader.
+/// A settled cluster `c`, by default in mode `Controller`, whose member 0 is the master and whose controller 0 is the leader.
 struct Running {
     fixture: Fixture,
     observed: Observed,
@@ -26,6 +26,10 @@ impl Running {
     fn start() -> Running {
         let storage = json!({ "size": "1Gi" });
         let brokers = json!({ "groups": 1, "replicasPerGroup": 3, "replication": { "mode": "Controller" }, "storage": storage });
+        Running::with_brokers(&brokers)
+    }
+
+    fn with_brokers(brokers: &Value) -> Running {
         let mut cluster = manifest::crd::with_defaults(&json!({
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,
             "metadata": { "name": "c", "namespace": "ns" },
@@ -138,8 +142,8 @@ fn pod_path(name: &str) -> String {
 }
 
 fn pod_at(name: &str, labels: Value, address: SocketAddr) -> Value {
-    let container =
-        json!({ "name": "main", "ports": [{ "name": "admin", "containerPort": address.port() }] });
+    let port = if labels[COMPONENT] == "namesrv" { "mq-internal" } else { "admin" };
+    let container = json!({ "name": "main", "ports": [{ "name": port, "containerPort": address.port() }] });
     json!({
         "metadata": { "name": name, "namespace": "ns", "labels": labels },
         "spec": { "containers": [container] },
@@ -239,6 +243,38 @@ async fn reconcile_that_probed_before_the_election_does_not_undo_the_standbys_re
         assert_eq!(running.selected(), "c-broker-0-2");
         let labels = running.fixture.server.lock().objects[&first_service()]["metadata"]["labels"].clone();
         assert_eq!(labels["team"] == "a", has_seen_redirect);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn service_of_a_lost_fixed_master_is_closed_until_it_returns_or_the_cluster_is_paused() {
+    let pauses: [Option<fn(&mut Value)>; 3] = [
+        None,
+        Some(|cluster| cluster["spec"]["paused"] = json!(true)),
+        Some(|cluster| cluster["spec"] = json!({ "paused": true, "brokers": "invalid" })),
+    ];
+    for pause in pauses {
+        let running = Running::with_brokers(&json!({ "groups": 2, "storage": { "size": "1Gi" } }));
+        let responses = &running.fixture.members.responses;
+        let before = responses.lock().clone();
+
+        responses.lock().status.remove(&running.address("c-broker-0-0"));
+        responses
+            .lock()
+            .listed_masters
+            .insert(running.address("c-namesrv-0"), ["c-broker-1".to_owned()].into());
+        running.sync_caches();
+        running.fixture.run_once(&key()).await;
+        assert_eq!(running.selected(), "c-namesrv-0");
+
+        if let Some(pause) = pause {
+            running.edit_cluster(pause);
+        } else {
+            *responses.lock() = before;
+        }
+        running.sync_caches();
+        running.fixture.run_once(&key()).await;
+        assert_eq!(running.selected(), "c-broker-0-0");
     }
 }
 

@@ -16,6 +16,7 @@ use planner::observed::{
 use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
 use serde_json::{Value, json};
 
+mod closed_services;
 mod lost_nodes;
 mod redirects;
 mod zones;

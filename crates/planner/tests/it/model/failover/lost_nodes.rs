@@ -47,7 +47,7 @@ impl Scenario {
         self.next_disruptions()
     }
 
-    fn nodes(&mut self) -> &mut BTreeMap<String, ObservedNode> {
+    pub(super) fn nodes(&mut self) -> &mut BTreeMap<String, ObservedNode> {
         known(Some(&mut self.observed.nodes))
     }
 }

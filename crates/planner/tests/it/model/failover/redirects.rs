@@ -42,7 +42,7 @@ impl Scenario {
     }
 
     /// Applies the plan's writes to Services, and describes those that change a selector.
-    fn reconcile_services(&mut self) -> Vec<String> {
+    pub(super) fn reconcile_services(&mut self) -> Vec<String> {
         let mut changes = Vec::new();
         for step in self.plan().steps {
             let Some(change) = redirect(&step) else { continue };
@@ -60,7 +60,7 @@ impl Scenario {
         changes
     }
 
-    fn service(&mut self, name: &str) -> &mut Value {
+    pub(super) fn service(&mut self, name: &str) -> &mut Value {
         &mut self.observed.objects.get_mut(&ObjectRef::new(Kind::Service, name)).unwrap().json
     }
 
