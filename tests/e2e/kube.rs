@@ -161,6 +161,11 @@ impl Kube {
         (outage, Duration::from_millis(printed.trim().parse().expect("kube prints the time")))
     }
 
+    /// Cuts a node off and deletes its object. It joins again when the value is dropped.
+    pub fn delete_node(&self, number: u32) -> Outage {
+        Outage::begin(&format!("node {number} delete"), &format!("node {number} rejoin"))
+    }
+
     /// Drops what a pod on this node sends to name servers, until the value is dropped.
     pub fn without_name_servers(&self, node: u32, pod_ip: &str) -> Outage {
         let rule = format!("PREROUTING -s {pod_ip} -p tcp --dport 9876 -j DROP");

@@ -12,6 +12,7 @@ mod archive;
 mod children;
 mod cluster;
 mod container;
+mod deleted_node;
 mod diagnostics;
 mod documents;
 mod drains;
@@ -95,12 +96,13 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "migrate", round: 6, run: migrate::migrate },
     Scenario { name: "takeover", round: 6, run: takeover::takeover },
     Scenario { name: "production", round: 7, run: production::production },
-    Scenario { name: "upgrade", round: 8, run: upgrade::upgrade },
-    Scenario { name: PAUSES, round: 9, run: lost_node::table },
+    Scenario { name: "deleted-node", round: 8, run: deleted_node::deleted_node },
+    Scenario { name: "upgrade", round: 9, run: upgrade::upgrade },
+    Scenario { name: PAUSES, round: 10, run: lost_node::table },
 ];
 
 /// Too long for every run: `E2E` has to name them.
-const ON_REQUEST: &[&str] = &["migrate", "takeover", "production", "upgrade", PAUSES];
+const ON_REQUEST: &[&str] = &["migrate", "takeover", "production", "deleted-node", "upgrade", PAUSES];
 
 /// The scenario that needs a fourth node. The others expect three.
 const PAUSES: &str = "pauses";

@@ -1,11 +1,14 @@
-# Fault injection. These functions do not use the API server, because a test may have stopped it.
+# Fault injection. Only the deletion of a node uses the API server, because a test may have stopped it.
 
-node_link() { # N down|up|drop|pass
-  [[ $# = 2 && $2 =~ ^(down|up|drop|pass)$ ]] || die "usage: kube node N down|up|drop|pass"
+node_link() { # N down|up|drop|pass|delete|rejoin
+  [[ $# = 2 && $2 =~ ^(down|up|drop|pass|delete|rejoin)$ ]] || die "usage: kube node N down|up|drop|pass|delete|rejoin"
   [ -d "$run/node$1" ] || die "node $1: no such node; there are $(nodes | tr '\n' ' ')"
   case $2 in
     drop) drop_rules "$1" -I; echo $((${EPOCHREALTIME/[.,]/} / 1000)) ;;
     pass) drop_rules "$1" -D ;;
+    delete) drop_rules "$1" -I; kubectl delete node "node$1" ;;
+    # A kubelet registers its node only when it starts.
+    rejoin) stop "kubelet-$1"; drop_rules "$1" -D; kubelet_up "$1"; wait_for "node $1" 120 all_nodes_ready "$(cat "$run/nodes")" ;;
     *) in_network control ip link set "node$1" "$2" ;;
   esac
 }

@@ -71,12 +71,17 @@ Y
   start "containerd-$i" "node$i/daemons" "node$i" containerd -c "$dir/containerd.toml"
   wait_for "containerd of node $i" 60 on_containerd "$i" version
   on_containerd "$i" images import "$cache/box.tar" >/dev/null
-  start "kubelet-$i" "node$i/daemons" "node$i" "$bin/kubelet" --config="$dir/kubelet.yaml" --kubeconfig="$dir/kubeconfig" --hostname-override="node$i" \
-    --root-dir="$dir/kubelet" --node-ip="$address" --cert-dir="$dir/kubelet" --node-labels="topology.kubernetes.io/zone=zone$i" \
-    --housekeeping-interval=60s
+  kubelet_up "$i"
   start "kube-proxy-$i" "node$i/daemons" "node$i" "$bin/kube-proxy" --kubeconfig="$run/proxy.kubeconfig" --hostname-override="node$i" --proxy-mode=iptables \
     --cluster-cidr=$pods.0.0/16 --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0 --oom-score-adj=0 \
     --healthz-bind-address=127.0.0.1:10256 --metrics-bind-address=127.0.0.1:10249
+}
+
+kubelet_up() {
+  local i=$1 dir=$run/node$1 address=$net.1$1
+  start "kubelet-$i" "node$i/daemons" "node$i" "$bin/kubelet" --config="$dir/kubelet.yaml" --kubeconfig="$dir/kubeconfig" --hostname-override="node$i" \
+    --root-dir="$dir/kubelet" --node-ip="$address" --cert-dir="$dir/kubelet" --node-labels="topology.kubernetes.io/zone=zone$i" \
+    --housekeeping-interval=60s
 }
 
 node_network() {

@@ -75,12 +75,14 @@ stop() {
 }
 ended() { ! grep -qs '^State:[[:space:]]*[^ZX]' "/proc/$1/status"; }
 
-group_pids() { find "$(tracking)/gantry-kube" -name cgroup.procs -exec cat {} + 2>/dev/null; }
+# A cgroup may be removed during the search, which must not hide the processes of the others.
+group_pids() { find "$(tracking)/gantry-kube" -name cgroup.procs -exec cat {} + 2>/dev/null || true; }
 
 processes_down() {
   local dir pids group
   for _ in $(seq 1200); do
-    pids=$(group_pids) && [ -n "$pids" ] || break
+    pids=$(group_pids)
+    [ -n "$pids" ] || break
     kill -9 $pids 2>/dev/null || true # some may have exited already
     sleep 0.05
   done
