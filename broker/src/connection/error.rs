@@ -39,6 +39,12 @@ impl ResponseError {
         ResponseError::unavailable("this broker is no longer the master, send to the new one")
     }
 
+    /// Rejects a poll on a connection that is about to close. Java consumers since 5.3.2 repeat it on a new connection,
+    /// and others pause as after any error.
+    pub fn go_away() -> ResponseError {
+        ResponseError::new(ResponseCode::GO_AWAY, "this connection closes; connect again")
+    }
+
     /// Rejects a topic or group change on a slave. The remark is Java's.
     pub fn read_only_on_slave() -> ResponseError {
         ResponseError::failed(

@@ -37,6 +37,8 @@ use classify::{MasterNeed, need};
 use long_polls::{MAX_HIDDEN_OUTAGE, Poll};
 use upstream::Upstream;
 
+pub(super) use long_polls::is_consumer_poll;
+
 /// Queues and forwards the requests of one connection that this member cannot currently serve.
 pub struct Forwarder {
     broker: Arc<Broker>,
@@ -159,6 +161,11 @@ impl Forwarder {
             () = sleep_until(deadline) => {}
             Ok(()) = self.replica_state.changed(), if deadline.is_some() => {}
         }
+    }
+
+    /// Ends the forwarded long polls with empty responses, because the connection is about to close.
+    pub fn end_polls(&self) {
+        self.upstream.end_polls();
     }
 
     /// Returns whether more requests fit within `maxUnansweredSends` and `maxUnansweredBytes`.

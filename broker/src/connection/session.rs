@@ -17,8 +17,8 @@ use crate::clock::sleep_until;
 use crate::connection::archive_wait;
 use crate::connection::auth;
 use crate::connection::caller::{Caller, is_reply, is_send};
-use crate::connection::error::append_error;
-use crate::connection::forward::{ForwardAction, Forwarder};
+use crate::connection::error::{ResponseError, append_error};
+use crate::connection::forward::{ForwardAction, Forwarder, is_consumer_poll};
 use crate::connection::moves::MOVE_TOKEN;
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
 use crate::connection::redirected::{self, END_IF_QUIET_TOKEN};
@@ -77,7 +77,9 @@ pub struct BrokerSession {
     was_used: bool,
     /// Whether a send has arrived since the last [`MOVE_TOKEN`].
     has_sent: bool,
+    has_polled: bool,
     is_moving: bool,
+    is_stopping: bool,
 }
 
 impl BrokerSession {
@@ -99,7 +101,9 @@ impl BrokerSession {
             producer_version: 0,
             was_used: true,
             has_sent: false,
+            has_polled: false,
             is_moving: false,
+            is_stopping: false,
         }
     }
 
@@ -353,6 +357,17 @@ impl Session for BrokerSession {
         if is_send {
             self.producer_version = frame.header.version;
             self.has_sent = true;
+        } else if is_consumer_poll(&frame) {
+            self.has_polled = true;
+            // Other requests are served: older Java clients take any error of an offset query for a missing offset.
+            if self.is_stopping {
+                return self.pending.reject(
+                    &Caller::of(&frame),
+                    &ResponseError::go_away(),
+                    Instant::now(),
+                    out,
+                );
+            }
         }
         if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.intercept(&frame, &mut self.peer)) {
             return;
@@ -412,7 +427,15 @@ impl Session for BrokerSession {
     fn on_stop(&mut self, _out: &mut Vec<u8>) {
         self.throttle.paused_until = None;
         self.throttle.held_until = None;
+        self.is_stopping = true;
         self.pending.begin_shutdown();
+        if let Some(forwarder) = &self.forwarder {
+            forwarder.end_polls();
+        }
+    }
+
+    fn repeats_polls(&self) -> bool {
+        self.has_polled
     }
 
     fn follows_go_away(&self) -> bool {
@@ -426,10 +449,6 @@ impl Session for BrokerSession {
     }
 
     fn has_pending_responses(&self) -> bool {
-        // A drained connection reads no more, so waiting for a long poll would stall the client's next requests.
-        if self.peer.mailbox.is_draining() {
-            return self.has_pending_work();
-        }
         self.pending.has_pending_writes() || self.is_forwarding()
     }
 

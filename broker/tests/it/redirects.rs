@@ -1,7 +1,7 @@
 //! Tests which connections a broker ends after a redirect of another member's address, and after a switch to
 //! relays.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::clock::now_ms;
 use broker::connection::moves;
@@ -177,6 +177,37 @@ async fn assert_old_producer_moves_when_it_pauses(mut fixture: Fixture) {
 
     fixture.review();
     assert_ends(&mut old).await;
+}
+
+/// A Java consumer can wait 30 s for a pull that was in flight when its connection closed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moved_consumer_gets_a_response_to_the_pull_that_it_repeats() {
+    let mut fixture = Fixture::before_relays().await;
+    fixture.producer().await;
+    let pull = pull_fields("T", "1", "*", "600000");
+
+    // The broker reads on for half a second. If the machine stalls meanwhile, the consumer is not a prompt one.
+    let prompt_consumer = async {
+        loop {
+            let mut consumer = fixture.member.connect().await;
+            consumer.send(RequestCode::PULL_MESSAGE, &pull, b"").await;
+            consumer.assert_no_response().await;
+
+            let moved_at = Instant::now();
+            fixture.review();
+            assert_eq!(consumer.response().await.code, ResponseCode::PULL_NOT_FOUND);
+            if moved_at.elapsed() < Duration::from_millis(100) {
+                break consumer;
+            }
+        }
+    };
+    let mut consumer = with_deadline("a prompt response", prompt_consumer).await;
+    consumer.send(RequestCode::PULL_MESSAGE, &pull, b"").await;
+    consumer.send(RequestCode::GET_MAX_OFFSET, &[("topic", "T"), ("queueId", "0")], b"").await;
+
+    assert_eq!(consumer.response().await.code, ResponseCode::GO_AWAY);
+    assert_eq!(consumer.response().await.code, ResponseCode::SUCCESS, "only polls are rejected");
+    assert_ends(&mut consumer).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

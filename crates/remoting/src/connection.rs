@@ -29,7 +29,8 @@ use crate::slots::PeerClass;
 
 /// How long a connection waits for pending responses during shutdown.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long an active connection responds with `GO_AWAY` during shutdown; see [`Session::follows_go_away`].
+/// How long an active connection is still read during shutdown; see [`Session::follows_go_away`] and
+/// [`Session::repeats_polls`].
 const GO_AWAY: Duration = Duration::from_millis(500);
 /// Number of successful reads after which a connection yields to other tasks.
 const READS_BEFORE_YIELD: u32 = 64;
@@ -121,14 +122,20 @@ pub trait Session: Send {
     /// Called before frames that were held back are handled, with the time of their read. [`Session::on_read_end`] follows.
     fn on_resume(&mut self, _read_at: std::time::Instant) {}
 
-    /// Called when the server starts to shut down. No further requests are served, and suspended requests should be
-    /// completed immediately.
+    /// Called when the server starts to shut down. Suspended requests should be completed immediately. Further requests
+    /// arrive only with [`Session::repeats_polls`].
     fn on_stop(&mut self, _out: &mut Vec<u8>) {}
 
     /// Returns whether the peer should get `GO_AWAY` responses for a short time before shutdown closes the connection.
     /// It then retries the request on a new connection. Otherwise a Java client may wait its full timeout for a request
     /// that raced with the close.
     fn follows_go_away(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the peer sends a new poll after each response, which would race with the close. Shutdown then
+    /// reads on for a short time. The session must reject those polls, so that none is in flight at the close.
+    fn repeats_polls(&self) -> bool {
         false
     }
 
@@ -270,7 +277,7 @@ struct Connection {
     shutdown: Shutdown,
     /// During shutdown: the deadline at which the connection closes, even with pending responses.
     stopping: Option<Instant>,
-    /// Until when requests get a `GO_AWAY` response.
+    /// During shutdown: until when requests still get a response.
     going_away: Option<Instant>,
     /// When the frames that the session holds back were read.
     held_since: Option<Instant>,
@@ -338,7 +345,8 @@ impl Connection {
                     self.resume(session).await?;
                     session.0.on_stop(&mut self.out);
                     let is_in_use = now < last_activity + GO_AWAY;
-                    self.going_away = (is_in_use && session.0.follows_go_away()).then_some(now + GO_AWAY);
+                    let reads_on = (is_in_use && session.0.follows_go_away()) || session.0.repeats_polls();
+                    self.going_away = reads_on.then_some(now + GO_AWAY);
                 }
                 self.going_away.take_if(|until| now >= *until);
                 timer.as_mut().reset(self.going_away.unwrap_or(deadline));
@@ -422,7 +430,11 @@ impl Connection {
                     return false;
                 }
                 self.flags |= frame.header.flag;
-                if self.going_away.is_some() && !frame.header.is_oneway() && !frame.header.is_response() {
+                if self.going_away.is_some()
+                    && session.0.follows_go_away()
+                    && !frame.header.is_oneway()
+                    && !frame.header.is_response()
+                {
                     go_away(&frame, &mut self.out);
                 } else {
                     session.0.on_frame(frame, &mut self.out);

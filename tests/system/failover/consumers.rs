@@ -13,18 +13,7 @@ fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
     let master = group.wait_healthy();
     let slaves = [group.next(master), group.next(group.next(master))];
     let mut consumers = slaves.map(|slave| Connection::connect(&group.broker(slave).addr()).unwrap());
-    let topic = [
-        ("topic", "T"),
-        ("defaultTopic", "TBW102"),
-        ("readQueueNums", "1"),
-        ("writeQueueNums", "1"),
-        ("perm", "6"),
-        ("topicFilterType", "SINGLE_TAG"),
-        ("order", "false"),
-    ];
-    let subscription_group = br#"{"groupName":"G"}"#;
-    call(&mut consumers[0], RequestCode::UPDATE_AND_CREATE_TOPIC, &topic, b"");
-    call(&mut consumers[0], RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], subscription_group);
+    create_topic_and_group(&mut consumers[0]);
 
     // The master asks for the subscription through the slave, and then suspends the pull.
     for consumer in &mut consumers {
@@ -63,6 +52,36 @@ fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
         assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
     }
     group.broker(master).resume();
+}
+
+#[test]
+fn a_slave_that_stops_leaves_no_forwarded_pull_without_a_response() {
+    let group = Group::start(&Setup::default());
+    let slave = group.broker(group.next(group.wait_healthy()));
+    let mut consumer = Connection::connect(&slave.addr()).unwrap();
+    create_topic_and_group(&mut consumer);
+    send_pull(&mut consumer);
+    consumer.serve_with(ResponseCode::SUCCESS, &running_info()).unwrap();
+
+    assert!(slave.stop());
+    let response = consumer.receive().unwrap().1;
+    assert_eq!(response.code, ResponseCode::PULL_NOT_FOUND, "{}", response.remark);
+    assert_eq!(response.number("nextBeginOffset"), 0);
+}
+
+fn create_topic_and_group(connection: &mut Connection) {
+    let topic = [
+        ("topic", "T"),
+        ("defaultTopic", "TBW102"),
+        ("readQueueNums", "1"),
+        ("writeQueueNums", "1"),
+        ("perm", "6"),
+        ("topicFilterType", "SINGLE_TAG"),
+        ("order", "false"),
+    ];
+    let subscription_group = br#"{"groupName":"G"}"#;
+    call(connection, RequestCode::UPDATE_AND_CREATE_TOPIC, &topic, b"");
+    call(connection, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], subscription_group);
 }
 
 fn running_info() -> Vec<u8> {

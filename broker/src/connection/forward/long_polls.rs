@@ -28,6 +28,12 @@ pub(super) fn is_from_gantry(frame: &FrameView<'_>) -> bool {
     frame.header.flag & FLAG_ACCEPTS_PARTS != 0
 }
 
+/// Returns whether a request is a pull or pop of an application's consumer, with or without a wait.
+pub fn is_consumer_poll(frame: &FrameView<'_>) -> bool {
+    let codes = [RequestCode::PULL_MESSAGE, RequestCode::LITE_PULL_MESSAGE, RequestCode::POP_MESSAGE];
+    codes.contains(&frame.code()) && !is_from_gantry(frame)
+}
+
 impl Poll {
     /// Returns `None` for a request that must get an error instead of an empty response.
     pub fn of(frame: &FrameView<'_>) -> Option<Poll> {

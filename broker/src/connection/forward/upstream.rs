@@ -26,6 +26,9 @@ pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(90);
 /// Timeout of a forwarded lock request. Consumers wait 1 s, and then close the connection, which interrupts their pulls.
 /// After an error they keep their locks.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(900);
+/// How long a closing connection waits for a forwarded long poll. The messages of a pop whose response is dropped stay
+/// invisible until their timeout.
+const CLOSING_GRACE: Duration = Duration::from_millis(100);
 /// Maximum size of a heartbeat that is cached for a later connection. After a larger one, the master has to wait for
 /// the next.
 const MAX_CACHED_HEARTBEAT_BYTES: usize = 64 << 10;
@@ -50,6 +53,8 @@ pub(super) struct Upstream {
     bytes: usize,
     /// How many of the calls are long polls.
     polls: usize,
+    /// Set when the client's connection is about to close.
+    is_closing: watch::Sender<bool>,
     /// A result that [`Upstream::progress`] has taken out of `calls`.
     first: Option<Completed>,
     /// The client's last heartbeat, and whether its signature may matter.
@@ -67,6 +72,7 @@ impl Upstream {
             calls: JoinSet::new(),
             bytes: 0,
             polls: 0,
+            is_closing: watch::Sender::new(false),
             first: None,
             heartbeat: None,
         }
@@ -141,12 +147,14 @@ impl Upstream {
         };
 
         let is_poll = poll.is_some();
+        let closing = is_poll.then(|| self.is_closing.subscribe());
         self.bytes += size;
         self.polls += usize::from(is_poll);
         self.calls.spawn(async move {
             let result = tokio::select! {
                 response = call => response.map_err(ResponseError::unavailable),
                 () = replaced => Err(ResponseError::unavailable("the master was lost before it responded")),
+                Some(()) = until_closing(closing) => Err(ResponseError::go_away()),
             };
 
             let is_unavailable = result
@@ -169,6 +177,11 @@ impl Upstream {
                 ForwardAction::Respond(caller, received_at, Ok(delayed_empty_response(poll).await));
             Completed { response, size: 0, is_poll: true }
         });
+    }
+
+    /// Ends the long polls that the master does not respond to within [`CLOSING_GRACE`].
+    pub fn end_polls(&self) {
+        self.is_closing.send_replace(true);
     }
 
     /// Returns the next received response, if any.
@@ -225,6 +238,13 @@ async fn connect(
         epoch: epoch as i64,
     };
     master.oneway(RequestCode::FORWARDED_FOR, &introduction, &[]).ok().map(|()| master)
+}
+
+/// Returns `None` for a call that is to run to its end.
+async fn until_closing(closing: Option<watch::Receiver<bool>>) -> Option<()> {
+    closing?.wait_for(|is_closing| *is_closing).await.ok()?;
+    sleep(CLOSING_GRACE).await;
+    Some(())
 }
 
 async fn delayed_empty_response(poll: Poll) -> HandlerResult {
