@@ -4,6 +4,9 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{CommandHead, FrameView};
 use protocol::header::{LANGUAGE_JAVA, Serialization, VERSION};
 
+/// The version number of RocketMQ 5.0.0.
+const V5_0_0: i32 = 413;
+
 /// Identifies a request and determines how its response is encoded.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
@@ -15,6 +18,7 @@ pub struct Caller {
     pub serialization: Serialization,
     /// The client expects no response.
     pub oneway: bool,
+    is_before_5_0: bool,
 }
 
 impl Caller {
@@ -26,7 +30,22 @@ impl Caller {
             opaque: h.opaque,
             serialization: h.serialization,
             oneway: h.is_oneway(),
+            is_before_5_0: h.version < V5_0_0,
         }
+    }
+
+    /// Returns whether a response with this code is sent.
+    ///
+    /// Java 4.x and C++ clients take any error of an offset query for a missing offset, and skip to the end of the
+    /// queue. After a timeout they ask again. A denial is sent, because nobody could find its cause otherwise.
+    pub fn gets_response(&self, code: ResponseCode) -> bool {
+        let is_misread = self.code == RequestCode::QUERY_CONSUMER_OFFSET
+            && self.is_before_5_0
+            && !matches!(
+                code,
+                ResponseCode::SUCCESS | ResponseCode::QUERY_NOT_FOUND | ResponseCode::NO_PERMISSION
+            );
+        !self.oneway && !is_misread
     }
 
     /// Returns the header of the response.

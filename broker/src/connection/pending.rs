@@ -283,10 +283,10 @@ impl PendingResponses {
         }
     }
 
-    /// Encodes an error response into `out`, unless the request is one-way.
+    /// Encodes an error response into `out`, if the caller [gets one](Caller::gets_response).
     pub fn reject(&self, caller: &Caller, error: &ResponseError, received_at: Instant, out: &mut Vec<u8>) {
         let before = out.len();
-        if !caller.oneway {
+        if caller.gets_response(error.code) {
             frame::encode(out, &caller.head(error.code, Some(&error.remark)), &NoFields, b"");
         }
         record(&self.broker, caller.code, error.code, received_at.elapsed(), out.len() - before);
@@ -294,7 +294,7 @@ impl PendingResponses {
 
     fn reply(&self, caller: &Caller, received_at: Instant, reply: &Reply, out: &mut Vec<u8>) {
         let before = out.len();
-        if !caller.oneway {
+        if caller.gets_response(reply.code) {
             frame::encode(out, &caller.head(reply.code, reply.remark.as_deref()), reply, &reply.body);
         }
         record(&self.broker, caller.code, reply.code, received_at.elapsed(), out.len() - before);

@@ -359,7 +359,7 @@ impl Session for BrokerSession {
             self.has_sent = true;
         } else if is_consumer_poll(&frame) {
             self.has_polled = true;
-            // Other requests are served: older Java clients take any error of an offset query for a missing offset.
+            // Other requests are served: older clients would not repeat them.
             if self.is_stopping {
                 return self.pending.reject(
                     &Caller::of(&frame),

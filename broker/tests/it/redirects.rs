@@ -10,7 +10,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
 
 use crate::support::member::Member;
-use crate::support::{Incoming, Wire, pull_fields, until, with_deadline};
+use crate::support::{Incoming, JAVA_4_9_8, Wire, pull_fields, until, with_deadline};
 
 /// A master whose connections were all accepted during a redirect, or all after it.
 struct Fixture {
@@ -163,7 +163,6 @@ async fn former_master_moves_a_producer_without_go_away_only_when_it_pauses() {
 }
 
 async fn assert_old_producer_moves_when_it_pauses(mut fixture: Fixture) {
-    const JAVA_4_9_8: i32 = 409;
     let mut current = fixture.producer().await;
     let mut old = fixture.member.connect().await;
     old.version = JAVA_4_9_8;

@@ -27,6 +27,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
+/// A value of [`Wire::version`].
+pub const JAVA_4_9_8: i32 = 409;
+
 /// Shorter than the 60 s that these tests allow long polls, flushes and slaves, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 

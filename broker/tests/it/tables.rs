@@ -52,6 +52,24 @@ async fn group_without_an_offset_gets_zero_or_not_found() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failed_offset_query_gets_no_error_that_a_4_x_client_would_take_for_a_missing_offset() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut wire = broker.connect().await;
+    let query = RequestCode::QUERY_CONSUMER_OFFSET;
+    assert_eq!(wire.call(query, &[], b"").await.code, ResponseCode::SYSTEM_ERROR);
+
+    wire.version = JAVA_4_9_8;
+    wire.send(query, &[], b"").await;
+    wire.assert_no_response().await;
+
+    assert_eq!(wire.call(query, &offset_fields("T", "0"), b"").await.code, ResponseCode::QUERY_NOT_FOUND);
+    assert_eq!(wire.call(RequestCode::GET_MAX_OFFSET, &[], b"").await.code, ResponseCode::SYSTEM_ERROR);
+    wire.put("T", "x", "").await;
+    assert_eq!(wire.call(query, &offset_fields("T", "0"), b"").await.field("offset"), "0");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn offsets_are_stored_only_for_existing_groups_topics_and_queues() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();

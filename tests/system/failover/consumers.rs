@@ -7,6 +7,17 @@ use testkit::wait::until;
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
 
+const MESSAGE: [(&str, &str); 8] = [
+    ("producerGroup", "P"),
+    ("topic", "T"),
+    ("defaultTopic", "TBW102"),
+    ("defaultTopicQueueNums", "1"),
+    ("queueId", "0"),
+    ("sysFlag", "0"),
+    ("bornTimestamp", "1"),
+    ("flag", "0"),
+];
+
 #[test]
 fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
     let group = Group::start(&Setup::default());
@@ -31,18 +42,8 @@ fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
 
     // One of the slaves is now the master, and the other forwards to it.
     let mut producer = Connection::connect(&group.broker(group.wait_for_successor(master)).addr()).unwrap();
-    let message = [
-        ("producerGroup", "P"),
-        ("topic", "T"),
-        ("defaultTopic", "TBW102"),
-        ("defaultTopicQueueNums", "1"),
-        ("queueId", "0"),
-        ("sysFlag", "0"),
-        ("bornTimestamp", "1"),
-        ("flag", "0"),
-    ];
     until("a send to succeed", || {
-        producer.call(RequestCode::SEND_MESSAGE, &Fields(&message), b"m").unwrap().code
+        producer.call(RequestCode::SEND_MESSAGE, &Fields(&MESSAGE), b"m").unwrap().code
             == ResponseCode::SUCCESS
     });
     for consumer in &mut consumers {
@@ -51,6 +52,27 @@ fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
         let response = consumer.receive().unwrap().1;
         assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
     }
+    group.broker(master).resume();
+}
+
+/// After an error, Java 4.x would start at the end of the queue.
+#[test]
+fn an_offset_query_that_was_forwarded_to_a_frozen_master_gets_the_committed_offset() {
+    let group = Group::start(&Setup::default());
+    let master = group.wait_healthy();
+    let mut consumer = Connection::connect(&group.broker(group.next(master)).addr()).unwrap();
+    create_topic_and_group(&mut consumer);
+    for _ in 0..3 {
+        call(&mut consumer, RequestCode::SEND_MESSAGE, &MESSAGE, b"m");
+    }
+    let commit = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
+    call(&mut consumer, RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"");
+    group.assert_logs_identical();
+
+    group.broker(master).suspend();
+    let response = consumer.call(RequestCode::QUERY_CONSUMER_OFFSET, &Fields(&commit[..3]), b"").unwrap();
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
+    assert_eq!(response.number("offset"), 1);
     group.broker(master).resume();
 }
 

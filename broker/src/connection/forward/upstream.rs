@@ -146,6 +146,9 @@ impl Upstream {
             }
         };
 
+        // A consumer whose offset query fails leaves the queue unread until its next rebalance.
+        let offset_query =
+            (caller.code == RequestCode::QUERY_CONSUMER_OFFSET).then(|| OwnedFrame::of(&request));
         let is_poll = poll.is_some();
         let closing = is_poll.then(|| self.is_closing.subscribe());
         self.bytes += size;
@@ -153,7 +156,10 @@ impl Upstream {
         self.calls.spawn(async move {
             let result = tokio::select! {
                 response = call => response.map_err(ResponseError::unavailable),
-                () = replaced => Err(ResponseError::unavailable("the master was lost before it responded")),
+                () = replaced => match offset_query {
+                    Some(frame) => return Completed { response: ForwardAction::Serve(frame), size, is_poll },
+                    None => Err(ResponseError::unavailable("the master was lost before it responded")),
+                },
                 Some(()) = until_closing(closing) => Err(ResponseError::go_away()),
             };
 
