@@ -39,6 +39,11 @@ impl ResponseError {
         ResponseError::unavailable("this broker is no longer the master, send to the new one")
     }
 
+    /// Ends a forwarded request whose result is unknown.
+    pub fn master_lost() -> ResponseError {
+        ResponseError::unavailable("the master was lost before it responded")
+    }
+
     /// Rejects a poll on a connection that is about to close. Java consumers since 5.3.2 repeat it on a new connection,
     /// and others pause as after any error.
     pub fn go_away() -> ResponseError {

@@ -72,6 +72,8 @@ pub struct PendingResponses {
     tracking: Reservation,
     /// Whether the connection receives [`RECHECK_TOKEN`].
     is_rechecked: bool,
+    /// Once the connection is closing: the latest deadline of a write. Requests may still arrive then.
+    closing_deadline: Option<Instant>,
     /// Reused buffers.
     entries: Vec<Entry>,
     spare: (Vec<PendingSend>, Vec<Stored>),
@@ -188,6 +190,7 @@ impl PendingResponses {
             recreated: RecreationDetector::default(),
             tracking: Reservation::default(),
             is_rechecked: false,
+            closing_deadline: None,
             entries: Vec::new(),
             spare: Default::default(),
         }
@@ -258,7 +261,9 @@ impl PendingResponses {
                     throttled_until: None,
                 };
 
-                let may_wait = waiter.may_wait(received_at) && self.suspended.len() < MAX_SUSPENDED;
+                let may_wait = waiter.may_wait(received_at)
+                    && self.suspended.len() < MAX_SUSPENDED
+                    && self.closing_deadline.is_none();
                 if may_wait { self.suspend(waiter, out) } else { self.time_out(waiter, out) }
             }
             Err(error) => self.reject(&caller, &error, received_at, out),
@@ -337,7 +342,10 @@ impl PendingResponses {
         }
     }
 
-    fn defer(&mut self, condition: AckCondition, inner: DeferredResponse) {
+    fn defer(&mut self, mut condition: AckCondition, inner: DeferredResponse) {
+        if let Some(latest) = self.closing_deadline {
+            condition.cap_deadline(latest);
+        }
         if let Some(flush) = condition.flush {
             self.broker.store.request_flush(flush.offset);
         }
@@ -619,7 +627,10 @@ impl PendingResponses {
     /// Prepares for shutdown: suspended requests time out immediately, and pending writes get a short deadline.
     pub fn begin_shutdown(&mut self) {
         let now = Instant::now();
-        self.deferred.cap_deadlines(now + SHUTDOWN_ACK_TIMEOUT);
+        let latest = now + SHUTDOWN_ACK_TIMEOUT;
+        self.closing_deadline = Some(latest);
+        self.deferred.cap_deadlines(latest);
+
         self.deadlines = self.suspended.keys().map(|token| (now, *token)).collect();
         for waiter in self.suspended.values_mut() {
             waiter.deadline = now;
@@ -805,13 +816,19 @@ mod tests {
         pending.on_token(waker.token, &mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SUCCESS, "later".to_owned()));
         pending.on_token(waker.token, &mut out);
+        submit(&mut pending, Duration::ZERO, &mut out);
+        assert_eq!(take_response(&mut out), (ResponseCode::SYSTEM_ERROR, String::new()), "it does not wait");
         submit(&mut pending, hour, &mut out);
         assert!(!pending.release(&mut out) && out.is_empty(), "no second response, and no early timeout");
         pending.begin_shutdown();
         pending.release(&mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SYSTEM_ERROR, String::new()));
         assert!(slot.lock().waker.is_none(), "the wake handle is unregistered");
-        submit(&mut pending, Duration::ZERO, &mut out);
-        assert_eq!(take_response(&mut out), (ResponseCode::SYSTEM_ERROR, String::new()), "it does not wait");
+        submit(&mut pending, hour, &mut out);
+        assert_eq!(
+            take_response(&mut out),
+            (ResponseCode::SYSTEM_ERROR, String::new()),
+            "the connection closes"
+        );
     }
 }

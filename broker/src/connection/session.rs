@@ -435,7 +435,10 @@ impl Session for BrokerSession {
     }
 
     fn repeats_polls(&self) -> bool {
-        self.has_polled
+        // An old producer that shares the connection is moved in a pause, so the close must not wait.
+        let moves_old_producer =
+            self.peer.mailbox.is_draining() && (1..FIRST_WITH_GO_AWAY).contains(&self.producer_version);
+        self.has_polled && !moves_old_producer
     }
 
     fn follows_go_away(&self) -> bool {
@@ -449,6 +452,10 @@ impl Session for BrokerSession {
     }
 
     fn has_pending_responses(&self) -> bool {
+        // Such a connection reads no more, so waiting for a long poll would stall the client's next requests.
+        if self.peer.mailbox.is_draining() && !self.repeats_polls() {
+            return self.has_pending_work();
+        }
         self.pending.has_pending_writes() || self.is_forwarding()
     }
 

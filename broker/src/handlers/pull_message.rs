@@ -113,20 +113,18 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         broker.commit_offset(group_name, &request.topic, request.queue_id, request.commit_offset)?;
     }
 
+    let offset = start_offset(broker, request);
     let may_suspend = request.sys_flag & PULL_SUSPEND != 0 && broker.config.long_polling;
     let suspend_ms = if may_suspend { request.suspend_timeout_millis.clamp(0, MAX_SUSPEND_MS) } else { 0 };
     let mut suspend = Duration::from_millis(suspend_ms as u64);
-    if suspend < cold::MIN_WAIT
-        && request.queue_offset < queue.bounds().0 as i64
-        && cold::covers(broker, &queue.topic)
-    {
+    if suspend < cold::MIN_WAIT && offset < queue.bounds().0 as i64 && cold::covers(broker, &queue.topic) {
         suspend = cold::MIN_WAIT;
     }
 
     let wanted_bytes = request.max_msg_bytes.filter(|b| *b > 0).map_or(usize::MAX, |b| b as usize);
     Ok(Pull {
         queue,
-        offset: request.queue_offset,
+        offset,
         selector,
         suspend,
         group,
@@ -135,6 +133,15 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         max_messages: (request.max_msg_nums.max(1) as usize).min(broker.config.max_pull_messages),
         max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_RESPONSE_BYTES),
     })
+}
+
+/// An orderly push consumer of Java 4.x pulls at -1 after its offset query has timed out. Moving it to the start of the
+/// queue would repeat every message. Consumers that choose their own offsets send a subscription with each pull.
+fn start_offset(broker: &Broker, request: &PullMessage<'_>) -> i64 {
+    if request.queue_offset != INVALID_OFFSET || request.sys_flag & PULL_SUBSCRIPTION != 0 {
+        return request.queue_offset;
+    }
+    broker.offsets.get(&request.consumer_group, &request.topic, request.queue_id).unwrap_or(INVALID_OFFSET)
 }
 
 /// Returns whether this broker is a slave that leaves all pulls to its master.

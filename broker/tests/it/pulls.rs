@@ -204,6 +204,23 @@ async fn commit_offset_of_a_pull_is_stored_unless_negative() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn push_consumer_that_could_not_query_its_offset_continues_at_the_committed_one() {
+    let (_dir, _broker, mut wire) = started(3).await;
+    let heartbeat = br#"{"clientID":"c","consumerDataSet":[{"groupName":"G","messageModel":"CLUSTERING",
+        "subscriptionDataSet":[{"topic":"T","subString":"*","subVersion":1}]}]}"#;
+    assert_eq!(wire.call(RequestCode::HEART_BEAT, &[], heartbeat).await.code, ResponseCode::SUCCESS);
+    let commit = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "2")];
+    wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"").await;
+
+    let with_subscription = pull_fields("T", "-1", "*", "0");
+    let moved = wire.call(RequestCode::PULL_MESSAGE, &with_subscription, b"").await;
+    assert_eq!((moved.code, moved.field("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, "0"));
+
+    let pushed = wire.call(RequestCode::PULL_MESSAGE, &with(with_subscription, "sysFlag", "0"), b"").await;
+    assert_eq!(Vec::from_iter(pushed.messages().into_iter().map(|(offset, _)| offset)), [2]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn consumer_skips_nothing_of_a_recreated_topic() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;

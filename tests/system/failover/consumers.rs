@@ -58,6 +58,15 @@ fn a_consumer_behind_a_slave_gets_no_error_when_the_master_freezes() {
 /// After an error, Java 4.x would start at the end of the queue.
 #[test]
 fn an_offset_query_that_was_forwarded_to_a_frozen_master_gets_the_committed_offset() {
+    query_offset_while_the_master_is_lost(false);
+}
+
+#[test]
+fn an_offset_query_that_was_forwarded_to_a_master_that_crashes_gets_the_committed_offset() {
+    query_offset_while_the_master_is_lost(true);
+}
+
+fn query_offset_while_the_master_is_lost(is_killed: bool) {
     let group = Group::start(&Setup::default());
     let master = group.wait_healthy();
     let mut consumer = Connection::connect(&group.broker(group.next(master)).addr()).unwrap();
@@ -70,10 +79,20 @@ fn an_offset_query_that_was_forwarded_to_a_frozen_master_gets_the_committed_offs
     group.assert_logs_identical();
 
     group.broker(master).suspend();
-    let response = consumer.call(RequestCode::QUERY_CONSUMER_OFFSET, &Fields(&commit[..3]), b"").unwrap();
+    consumer.send(RequestCode::QUERY_CONSUMER_OFFSET, &Fields(&commit[..3]), b"").unwrap();
+    if is_killed {
+        // The slave serves this request itself, after it has read the query.
+        consumer.send(RequestCode::GET_BROKER_CONFIG, &Fields(&[]), b"").unwrap();
+        consumer.receive().unwrap();
+        group.broker(master).kill();
+    }
+
+    let response = consumer.receive().unwrap().1;
     assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
     assert_eq!(response.number("offset"), 1);
-    group.broker(master).resume();
+    if !is_killed {
+        group.broker(master).resume();
+    }
 }
 
 #[test]

@@ -156,12 +156,12 @@ impl Upstream {
         self.calls.spawn(async move {
             let result = tokio::select! {
                 response = call => response.map_err(ResponseError::unavailable),
-                () = replaced => match offset_query {
-                    Some(frame) => return Completed { response: ForwardAction::Serve(frame), size, is_poll },
-                    None => Err(ResponseError::unavailable("the master was lost before it responded")),
-                },
+                () = replaced => Err(ResponseError::master_lost()),
                 Some(()) = until_closing(closing) => Err(ResponseError::go_away()),
             };
+            if let Some(frame) = offset_query.filter(|_| result.is_err()) {
+                return Completed { response: ForwardAction::Serve(frame), size, is_poll };
+            }
 
             let is_unavailable = result
                 .as_ref()
