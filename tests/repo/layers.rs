@@ -9,6 +9,7 @@ use std::process::Command;
 /// Every workspace crate and the workspace crates it may depend on. `*` allows all.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("protocol", &[]),
+    ("layout", &[]),
     ("tls", &[]),
     ("settings", &[]),
     ("daemon", &["settings", "protocol", "access", "tls", "remoting"]),
@@ -16,10 +17,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("access", &["protocol"]),
     ("remoting", &["protocol", "tls"]),
     ("store", &["protocol"]),
-    ("planner", &["manifest"]),
-    ("client", &["protocol", "remoting"]),
+    ("planner", &["manifest", "layout"]),
+    ("client", &["protocol", "layout", "remoting"]),
     ("replication", &["protocol", "tls", "remoting", "store"]),
-    ("namesrv", &["settings", "protocol", "access", "remoting", "daemon"]),
+    ("namesrv", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
     ("archive", &["protocol", "access", "tls"]),
     (
@@ -27,6 +28,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "settings",
             "protocol",
+            "layout",
             "access",
             "remoting",
             "store",
@@ -38,10 +40,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("relay", &["settings", "remoting", "daemon"]),
-    ("frontend", &["settings", "protocol", "access", "remoting", "daemon"]),
+    ("frontend", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
     ("proxy", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
-    ("members", &["protocol", "planner", "client"]),
+    ("members", &["protocol", "layout", "planner", "client"]),
     ("console", &["protocol", "access", "remoting", "manifest", "planner", "client", "members", "daemon"]),
     ("kubeconfig", &[]),
     ("operator", &["manifest", "planner", "client", "members", "daemon", "kubeconfig"]),
@@ -68,6 +70,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "manifest",
             "planner",
             "protocol",
+            "layout",
             "client",
             "store",
             "members",
@@ -119,7 +122,7 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
 
 /// Crates without I/O, clock, randomness or async. The next two tables list the dependencies and APIs they must not
 /// use.
-const PURE: &[&str] = &["protocol", "access", "settings", "manifest", "planner"];
+const PURE: &[&str] = &["protocol", "layout", "access", "settings", "manifest", "planner"];
 const IMPURE_CRATES: &[&str] =
     &["tokio*", "futures", "rustix", "socket2", "hyper*", "rand", "parking_lot", "tracing*"];
 const IMPURE_WORDS: &[&str] = &[

@@ -179,6 +179,9 @@ requests! {
     UPDATE_AND_CREATE_TOPIC_LIST             Broker     NoChanges Required     Other     Provisioning;
     DELETE_TOPIC_IN_BROKER                   Broker     NoChanges Required     Other     General;
     GET_ALL_TOPIC_CONFIG                     Broker     Serve     Never        Other     General;
+    GET_ORDERED_TOPICS                       Broker     NoChanges Required     Other     General;
+    SET_QUEUE_LAYOUT                         Broker     NoChanges Required     Other     Provisioning;
+    PAUSE_QUEUES                             Broker     NoChanges Required     Other     General;
     GET_TOPIC_CONFIG                         Broker     Serve     Never        Other     General;
     GET_TOPIC_STATS_INFO                     Broker     Serve     Never        Other     Statistics;
     GET_SYSTEM_TOPIC_LIST_FROM_BROKER        Broker     Serve     Never        Other     General;
@@ -284,6 +287,7 @@ requests! {
     GET_ALL_TOPIC_LIST_FROM_NAMESERVER       NameServer Serve     Never        Other     General;
     DELETE_TOPIC_IN_NAMESRV                  NameServer Serve     Never        Other     General;
     REGISTER_TOPIC_IN_NAMESRV                NameServer Serve     Never        Other     General;
+    GET_QUEUE_LAYOUTS                        NameServer Serve     Never        Other     General;
     GET_KVLIST_BY_NAMESPACE                  NameServer Serve     Never        Other     General;
     GET_TOPICS_BY_CLUSTER                    NameServer Serve     Never        Other     General;
     GET_SYSTEM_TOPIC_LIST_FROM_NS            NameServer Serve     Never        Other     General;

@@ -72,6 +72,7 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
         | Code::STORE_DEAD_LETTERS
         | Code::STORE_LOSSES
+        | Code::SET_QUEUE_LAYOUT
         | Code::SET_MESSAGE_REQUEST_MODE => (required(), &[]),
         Code::DELETE_SUBSCRIPTIONGROUP => (required(), &["cleanOffset"]),
         Code::UPDATE_AND_GET_GROUP_FORBIDDEN => (required(), &["readable"]),

@@ -7,6 +7,7 @@ use protocol::bodies::check_client::CheckClientConfig;
 use protocol::bodies::heartbeat::HeartbeatData;
 use protocol::bodies::lite::LiteSubscriptionCtl;
 use protocol::bodies::lock::LockBatch;
+use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
 use protocol::bodies::topic_config::CreateTopicList;
 use protocol::codes::RequestCode as Code;
@@ -121,6 +122,7 @@ impl Server {
                     | Code::GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST
                     | Code::GET_KV_CONFIG
                     | Code::GET_KVLIST_BY_NAMESPACE
+                    | Code::GET_QUEUE_LAYOUTS
             )
     }
 
@@ -261,7 +263,7 @@ fn broker_requirements(
             &[group("group", get), topic(get)]
         }
         Code::QUERY_CORRECTION_OFFSET => &[group("compareGroup", get), topic(get)],
-        Code::GET_ALL_TOPIC_CONFIG | Code::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => {
+        Code::GET_ALL_TOPIC_CONFIG | Code::GET_ORDERED_TOPICS | Code::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => {
             &[Some(Requirement::topic("*", Actions::LIST))]
         }
         Code::GET_ALL_SUBSCRIPTIONGROUP_CONFIG | Code::GET_ALL_MESSAGE_REQUEST_MODE => {
@@ -304,6 +306,7 @@ fn broker_requirements(
         | Code::MQTT_FETCH
         | Code::MQTT_BACKLOG
         | Code::STORE_LOSSES
+        | Code::PAUSE_QUEUES
         | Code::STORE_DEAD_LETTERS => &[Some(Requirement::Privilege(Privilege::Super))],
         code if changes_users(code) => &[Some(Requirement::Cluster(update))],
         code => return body_requirements(code, frame.body, require),
@@ -376,6 +379,14 @@ fn body_requirements(
         Code::UPDATE_AND_CREATE_TOPIC_LIST => {
             for topic in CreateTopicList::decode(body)?.topic_config_list {
                 require(Requirement::topic(&topic.topic_name, Actions::CREATE));
+            }
+        }
+        Code::SET_QUEUE_LAYOUT => {
+            let request = SetQueueLayout::decode(body)?;
+            require(Requirement::topic(&request.topic, Actions::CREATE));
+            // The owner of a topic may give it a list. Only the operator moves keys.
+            if !request.expected.is_empty() {
+                require(Requirement::Privilege(Privilege::Super));
             }
         }
         Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {

@@ -53,6 +53,7 @@ pub mod namesrv;
 pub mod owners;
 pub mod parallel;
 pub mod producer;
+pub mod queue_layouts;
 pub mod read_endpoints;
 pub mod record;
 pub mod replica;

@@ -34,6 +34,7 @@ pub mod offsets;
 pub mod open_transactions;
 pub mod presence;
 pub mod proxied;
+pub mod queue_layout;
 pub mod register_broker;
 pub mod replicas_info;
 pub mod reset_offset;

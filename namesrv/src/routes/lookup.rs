@@ -32,6 +32,7 @@ impl Routes {
             filter_server_table,
             order_topic_conf: None,
             queue_datas: queues.values().cloned().collect(),
+            queue_layout_revision: None,
             topic_queue_mapping_by_broker: self.static_queues.get(topic).cloned(),
         })
     }

@@ -19,6 +19,8 @@ pub struct TopicRouteData {
     /// `brokerName:queueNum;brokerName:queueNum`, for topics with a fixed order.
     pub order_topic_conf: Option<String>,
     pub queue_datas: Vec<QueueData>,
+    /// A Gantry extension: the revision of the topic's fixed queue list, if `order_topic_conf` is that list.
+    pub queue_layout_revision: Option<u32>,
     /// Broker name -> static queues it hosts.
     pub topic_queue_mapping_by_broker: Option<BTreeMap<String, TopicQueueMappingInfo>>,
 }
