@@ -143,7 +143,7 @@ impl Outages {
 
 /// Rendezvous hashing: all gateways choose alike, and a broker group that leaves moves only its own keys. The constants
 /// are those of SplitMix64.
-fn weight(key: &str, broker: &str) -> u64 {
+pub fn weight(key: &str, broker: &str) -> u64 {
     let hash = u64::from(java_hash(key) as u32) << 32 | u64::from(java_hash(broker) as u32);
     let hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -8,11 +8,12 @@ use std::time::Duration;
 use frontend::cluster::metadata::Topic;
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
-use frontend::send::{Batch, store};
+use frontend::send::{Batch, store, store_listed};
 use protocol::message::BatchItem;
 use tokio::time::Instant;
 
 use crate::message::Outgoing;
+use crate::outages::weight;
 use crate::peer::Peer;
 use crate::state::Gateway;
 
@@ -36,7 +37,8 @@ impl Peer {
         self.send_and_count(topic, key, OnOutage::Wait, messages).await
     }
 
-    /// Like [`Peer::send`], but the key moves to another broker group while its own is unavailable.
+    /// Like [`Peer::send`], but the key moves to another broker group while its own is unavailable, unless the topic
+    /// has a fixed queue list.
     pub async fn send_to_available(&self, topic: &str, key: &str, messages: &[Outgoing]) -> Result<()> {
         self.send_and_count(topic, Some(key), OnOutage::Move, messages).await
     }
@@ -74,11 +76,14 @@ impl Gateway {
             let error = match self.cluster.topic(batch.topic).await {
                 Ok(topic) => {
                     let key = batch.key.filter(|_| on_outage == OnOutage::Move);
-                    let part = key.and_then(|key| self.available_part(&topic, key, &mut awaited));
-                    let (topic, until) = part.unwrap_or((topic, deadline));
-                    let Err(error) = store(&self.cluster, topic, batch, until.min(deadline)).await else {
-                        return Ok(());
+                    let stored = if key.is_some() && topic.list.is_some() {
+                        Box::pin(store_listed(&self.cluster, batch, queue_of_producer, deadline)).await
+                    } else {
+                        let part = key.and_then(|key| self.available_part(&topic, key, &mut awaited));
+                        let (topic, until) = part.unwrap_or((topic, deadline));
+                        store(&self.cluster, topic, batch, until.min(deadline)).await
                     };
+                    let Err(error) = stored else { return Ok(()) };
                     may_be_stored |= error.code >= Code::InternalError;
                     error
                 }
@@ -123,4 +128,9 @@ impl Gateway {
         let (_, since) = awaited.get_or_insert_with(|| (broker.to_owned(), Instant::now()));
         Some((Arc::new(topic.only(broker)), *since + max_wait))
     }
+}
+
+/// Returns the queue at the position that [`OnOutage::Move`] gives a key while all broker groups are available.
+fn queue_of_producer<'t>(topic: &'t Topic, key: &str) -> Option<(&'t str, i32)> {
+    topic.queue_by_weight(key, |broker| weight(key, broker))
 }

@@ -194,6 +194,13 @@ impl Topics<'_> {
 impl Router for Topics<'_> {
     fn queue(&mut self, name: &str) -> Option<Arc<Queue>> {
         match topic_of(name).filter(|topic| topic != DEFAULT_TOPIC).and_then(|topic| self.find(&topic)) {
+            // This broker group only stores the topic's queue list. The gateway sends a copy to the listed queues.
+            Some(topic)
+                if topic.write_queue_nums == 0
+                    && topic.attributes.keys().any(|key| layout::is_state_attribute(key)) =>
+            {
+                self.default_queue(name)
+            }
             Some(topic) => self.choose(&topic, name).filter(|_| perm::is_writeable(topic.perm)),
             None => self.default_queue(name),
         }

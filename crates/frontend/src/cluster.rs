@@ -1,7 +1,7 @@
 //! A frontend's view of the cluster: tracks the masters and retries calls to them across a failover.
 //!
 //! - `server`: the connections to one address; `cache`: cached responses; `metadata`: topics and groups
-//! - `liveness`: when a master counts as silent or lost
+//! - `liveness`: when a master counts as silent or lost; `topic`: the queue of each key
 
 pub mod cache;
 mod liveness;
@@ -9,6 +9,7 @@ pub mod metadata;
 pub mod server;
 #[cfg(test)]
 mod tests_with_servers;
+mod topic;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;

@@ -1,5 +1,7 @@
 //! Stores messages. Retries a send that a broker did not accept; a send without a response is left to the caller.
 
+mod listed;
+
 use std::sync::Arc;
 
 use protocol::codes::{RequestCode, ResponseCode};
@@ -14,6 +16,7 @@ use crate::cluster::Cluster;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Request};
 use crate::error::{Code, ResponseError, Result};
+pub use listed::{QueueOf, store_listed};
 
 /// A user that buffers fewer bytes cannot fill the queue to a broker, so its sends skip the lookup of its share.
 const MIN_SHARED_BYTES: usize = 1 << 20;
@@ -43,13 +46,17 @@ pub async fn store(
     let mut backoff = cluster.backoff(deadline);
     let mut rejections: Vec<(String, ResponseError)> = Vec::new();
     loop {
+        if topic.list.is_some() {
+            // Boxed, so that the sends of other topics stay small.
+            return Box::pin(store_listed(cluster, batch, Topic::queue_of, deadline)).await;
+        }
         let Some((broker, queue_id)) = choose(cluster, &topic, batch, &rejections) else {
             cluster.topics.mark_stale(name);
             let closed =
                 || ResponseError::new(Code::Forbidden, format_args!("topic {name} has no writable queue"));
             return Err(rejections.pop().map_or_else(closed, |(_, error)| error));
         };
-        match attempt(cluster, (broker, queue_id), batch, deadline).await {
+        match attempt(cluster, (broker, queue_id), &[], batch, deadline).await {
             Ok(response) => match response.code {
                 ResponseCode::SUCCESS => return Ok((broker.to_owned(), response)),
                 ResponseCode::SYSTEM_BUSY => {
@@ -105,6 +112,7 @@ fn choose<'t>(
 async fn attempt(
     cluster: &Cluster,
     (broker, queue_id): (&str, i32),
+    extra_fields: &[(&str, &str)],
     batch: &Batch<'_>,
     deadline: Instant,
 ) -> Result<Response, Failure> {
@@ -140,7 +148,7 @@ async fn attempt(
     cluster
         .attempt(
             broker,
-            Request { body, caller: batch.bytes.caller(), ..Request::new(code, &fields) },
+            Request { extra_fields, body, caller: batch.bytes.caller(), ..Request::new(code, &fields) },
             deadline,
         )
         .await

@@ -4,9 +4,12 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use frontend::cluster::cache::{Cache, CacheConfig};
+use frontend::cluster::metadata::only_stores_list;
 use frontend::cluster::server::Request;
 use frontend::error::{Code, ResponseError};
+use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
 use protocol::mqtt::Message;
 use protocol::mqtt::names::{DEFAULT_TOPIC, topic_of};
 use protocol::properties;
@@ -48,8 +51,10 @@ pub async fn copy_of(peer: &Peer, message: &Message) -> Result<Option<Copy>, Rej
         let (gateway, topic) = (gateway.clone(), topic.to_string());
         Box::pin(async move {
             match gateway.cluster.topic(&topic).await {
-                Ok(route) if route.is_on(gateway.mqtt.home.name()) => Ok(false),
-                // A route also lacks a broker group that is down.
+                Ok(route) if route.list.is_none() && route.is_writable_on(gateway.mqtt.home.name()) => {
+                    Ok(false)
+                }
+                // A route also lacks a broker group that is down, and with a list it does not show the settings.
                 Ok(_) => is_missing_at_home(&gateway, &topic).await,
                 Err(error) if error.code == Code::TopicNotFound => Ok(false),
                 Err(error) => Err(error),
@@ -86,6 +91,8 @@ async fn is_missing_at_home(gateway: &Gateway, topic: &str) -> Result<bool, Resp
         (Request::new(RequestCode::GET_TOPIC_CONFIG, &fields), Instant::now() + gateway.config.send_timeout);
     match gateway.cluster.call_with_retry(gateway.mqtt.home.name(), request, deadline).await {
         Err(error) if error.code != Code::ProxyTimeout => Ok(true),
-        config => config.map(|_| false),
+        response => {
+            Ok(only_stores_list(&TopicConfig::decode(&response?.body).map_err(ResponseError::internal)?))
+        }
     }
 }

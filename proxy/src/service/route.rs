@@ -27,7 +27,7 @@ pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRoute
     let topic = call.cluster().topic(name).await?;
     let queue = queues(&topic, &request.topic, &request.endpoints)?;
     let mut message_queues = Vec::new();
-    for broker in &topic.brokers {
+    for broker in &topic.advertised() {
         message_queues
             .extend((0..broker.read_queue_nums.max(broker.write_queue_nums)).map(|id| queue(broker, id)));
     }

@@ -6,6 +6,7 @@ mod client_errors;
 mod clients;
 mod connections;
 mod fixture;
+mod queue_lists;
 mod receiving;
 mod scripted;
 mod sending;

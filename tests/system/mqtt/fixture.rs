@@ -63,6 +63,20 @@ impl Fixture {
 
     /// Creates a topic that the home group lacks.
     pub fn create_on_second_group(&self, topic: &str) {
+        self.put_on_second_group(topic, "false");
+    }
+
+    /// Creates an ordered topic of which the home group has only the queue list.
+    pub fn create_ordered_on_second_group(&self, topic: &str) {
+        self.put_on_second_group(topic, "true");
+        let mut home = Connection::connect(&self.cluster.broker(0)).unwrap();
+        until("the queue list in the home group", || {
+            let config = home.call(RequestCode::GET_TOPIC_CONFIG, &Fields(&[("topic", topic)]), b"");
+            config.unwrap().code == ResponseCode::SUCCESS
+        });
+    }
+
+    fn put_on_second_group(&self, topic: &str, order: &str) {
         let fields = [
             ("topic", topic),
             ("defaultTopic", "TBW102"),
@@ -70,7 +84,7 @@ impl Fixture {
             ("writeQueueNums", "2"),
             ("perm", "6"),
             ("topicFilterType", "SINGLE_TAG"),
-            ("order", "false"),
+            ("order", order),
         ];
         let mut talk = Connection::connect(&self.cluster.broker(1)).unwrap();
         assert_eq!(

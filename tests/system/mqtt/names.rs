@@ -85,3 +85,13 @@ fn a_topic_that_the_home_group_lacks_gets_a_copy() {
     fixture.gantry("produce far --body last");
     assert_eq!(subscriber.line(), "far last");
 }
+
+#[test]
+fn an_ordered_topic_without_queues_in_the_home_group_gets_a_copy() {
+    let fixture = Fixture::pair(&[]);
+    fixture.create_ordered_on_second_group("far");
+    let mut subscriber = fixture.subscriber("far/#");
+    fixture.client().publish(message("far/a", "1"));
+    assert_eq!(subscriber.line(), "far/a 1");
+    assert_eq!(fixture.gantry("consume far --output json").lines().count(), 1);
+}

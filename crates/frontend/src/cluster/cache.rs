@@ -104,6 +104,16 @@ impl<V: Send + Sync + 'static> Cache<V> {
         }
     }
 
+    /// Marks a value as stale if it is at least `max_age` old. Any number of callers cause one fetch per `max_age`.
+    pub fn limit_age(&self, name: &str, max_age: Duration) {
+        let now = Instant::now();
+        if let Some(entry) = self.entries.lock().by_name.get_mut(name)
+            && entry.fresh_until + max_age <= now + self.refresh
+        {
+            entry.fresh_until = entry.fresh_until.min(now);
+        }
+    }
+
     fn start(&self, name: String, fetch: BoxFuture<'static, Result<V>>) -> Fetch<V> {
         let (result, entries, refresh) = (watch::Sender::new(None), self.entries.clone(), self.refresh);
         let done = result.clone();
@@ -230,5 +240,15 @@ mod tests {
             assert_eq!(get(&cache, name, Ok(result)).await, Ok(expected));
         }
         assert!(cache.entries.lock().by_name.len() <= MAX_ABANDONED_LOOKUPS + 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_age_limit_refreshes_only_an_older_value() {
+        let cache = Cache::new(CACHING, |_| true);
+        for (fetched, expected) in [(1, 1), (2, 1), (3, 1), (4, 3), (5, 3), (6, 5)] {
+            cache.limit_age("a", Duration::from_millis(100));
+            assert_eq!(get(&cache, "a", Ok(fetched)).await, Ok(expected));
+            sleep(Duration::from_millis(60)).await;
+        }
     }
 }

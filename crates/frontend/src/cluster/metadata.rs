@@ -2,90 +2,19 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
 
-use protocol::bodies::route::{QueueData, TopicRouteData};
+use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
-use protocol::properties::java_hash;
 use protocol::requests::{Fields, NoFields, REGISTRATION_PENDING};
 use tokio::time::Instant;
 
 use super::server::{Request, numeric_field};
+pub use super::topic::{FixedList, Topic, is_readable, only_stores_list};
 use super::{CALL_TIMEOUT, Cluster, first_success};
 use crate::error::{Code, ResponseError, Result};
-
-pub struct Topic {
-    /// Broker groups sorted by name, including those without a master.
-    pub brokers: Vec<QueueData>,
-    /// The topic's `message.type` attribute, or empty.
-    pub kind: String,
-    /// Index in `brokers` and queue id of each writable queue.
-    writable: Vec<(usize, i32)>,
-    sends: AtomicUsize,
-    receives: AtomicUsize,
-}
-
-impl Topic {
-    fn new(mut brokers: Vec<QueueData>, kind: String, cursor: usize) -> Topic {
-        brokers.sort_by(|a, b| a.broker_name.cmp(&b.broker_name));
-        let open = brokers.iter().enumerate().filter(|(_, broker)| perm::is_writeable(broker.perm));
-        let writable =
-            open.flat_map(|(at, broker)| (0..broker.write_queue_nums).map(move |id| (at, id))).collect();
-        Topic { brokers, kind, writable, sends: cursor.into(), receives: cursor.into() }
-    }
-
-    /// Returns the queue of a message group or lite topic: the one that Java's proxy chooses.
-    pub fn queue_of(&self, key: &str) -> Option<(&str, i32)> {
-        self.writable
-            .get(jump_hash(java_hash(key).into(), self.writable.len()))
-            .map(|queue| self.named(queue))
-    }
-
-    /// Returns the writable queues, starting at the next one on each call.
-    pub fn queues_round_robin(&self) -> impl Iterator<Item = (&str, i32)> + Clone {
-        rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
-    }
-
-    pub fn writable_groups(&self) -> impl Iterator<Item = &str> {
-        let is_writable =
-            |broker: &&QueueData| perm::is_writeable(broker.perm) && broker.write_queue_nums > 0;
-        self.brokers.iter().filter(is_writable).map(|broker| &*broker.broker_name)
-    }
-
-    /// Returns the part of the route that is in one broker group.
-    pub fn only(&self, broker: &str) -> Topic {
-        let brokers = self.brokers.iter().filter(|known| known.broker_name == broker).cloned().collect();
-        Topic::new(brokers, self.kind.clone(), 0)
-    }
-
-    /// Returns the readable broker groups.
-    pub fn readable(&self) -> impl Iterator<Item = &str> {
-        self.brokers.iter().filter(|broker| is_readable(broker)).map(|broker| &*broker.broker_name)
-    }
-
-    /// Returns the readable broker groups, starting at the next one on each call.
-    pub fn readable_round_robin(&self) -> impl Iterator<Item = &str> + Clone {
-        rotated(&self.brokers, &self.receives)
-            .filter(|broker| is_readable(broker))
-            .map(|broker| &*broker.broker_name)
-    }
-
-    pub fn broker_names(&self) -> Vec<&str> {
-        self.brokers.iter().map(|broker| &*broker.broker_name).collect()
-    }
-
-    pub fn is_on(&self, broker: &str) -> bool {
-        self.brokers.iter().any(|known| known.broker_name == broker)
-    }
-
-    fn named(&self, (broker, id): &(usize, i32)) -> (&str, i32) {
-        (&self.brokers[*broker].broker_name, *id)
-    }
-}
 
 /// The settings of a master, by key.
 pub struct BrokerSettings(HashMap<String, String>);
@@ -97,28 +26,6 @@ impl BrokerSettings {
 
     pub fn flag(&self, key: &str) -> bool {
         self.0.get(key).is_some_and(|value| value == "true")
-    }
-}
-
-pub fn is_readable(broker: &QueueData) -> bool {
-    perm::is_readable(broker.perm) && broker.read_queue_nums > 0
-}
-
-fn rotated<'a, T>(all: &'a [T], cursor: &AtomicUsize) -> impl Iterator<Item = &'a T> + Clone + use<'a, T> {
-    let (behind, ahead) = all.split_at(cursor.fetch_add(1, Relaxed) % all.len().max(1));
-    ahead.iter().chain(behind)
-}
-
-/// Lamping and Veach's jump consistent hash.
-fn jump_hash(key: i64, buckets: usize) -> usize {
-    let (mut state, mut bucket) = (key as u64, 0);
-    loop {
-        state = state.wrapping_mul(2_862_933_555_777_941_757).wrapping_add(1);
-        let next = ((bucket + 1) as f64 / (((state >> 33) + 1) as f64 / 2_147_483_648.0)) as usize;
-        if next >= buckets {
-            return bucket;
-        }
-        bucket = next;
     }
 }
 
@@ -184,15 +91,18 @@ impl Cluster {
         })?;
         let unknown = route.broker_datas.iter().filter(|group| self.master(&group.broker_name).is_none());
         unknown.for_each(|group| self.on_listed(group));
-        let brokers: Vec<_> = route.queue_datas.iter().map(|broker| broker.broker_name.clone()).collect();
-        let kind = match self
-            .query_any::<TopicConfig>(&brokers, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields))
-            .await
-        {
-            Ok(mut config) => config.attributes.remove("message.type").unwrap_or_default(),
-            Err(error) => old.as_ref().ok_or(error)?.kind.clone(),
+
+        let mut groups = route.queue_datas.clone();
+        // A master that is down would delay each refresh while sends wait for a new list.
+        groups
+            .sort_by_cached_key(|group| (!self.is_healthy(&group.broker_name), group.write_queue_nums == 0));
+        let brokers = Vec::from_iter(groups.into_iter().map(|group| group.broker_name));
+        let request = Request::new(RequestCode::GET_TOPIC_CONFIG, &fields);
+        let config = match self.query_any::<TopicConfig>(&brokers, request).await {
+            Ok(config) => config,
+            Err(error) => old.as_ref().ok_or(error)?.config.clone(),
         };
-        Ok(Topic::new(route.queue_datas, kind, old.map_or(0, |old| old.sends.load(Relaxed) + 1)))
+        Ok(Topic::of_route(&route, config, old.as_deref()))
     }
 
     /// Returns whether a known master has failed recently or is missing from the name servers' list.
@@ -237,17 +147,5 @@ impl Cluster {
         let deadline = Instant::now() + CALL_TIMEOUT;
         let attempts = brokers.iter().map(|broker| self.call_with_retry(broker, request, deadline)).collect();
         T::decode(&first_success(attempts).await?.body).map_err(ResponseError::internal)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The expected values come from Guava's `Hashing.consistentHash`.
-    #[test]
-    fn message_groups_map_to_the_same_queues_as_in_the_java_proxy() {
-        let bucket = |key| jump_hash(java_hash(key).into(), 100);
-        assert_eq!(["", "a", "order-4711", "größe", "customer-123456"].map(bucket), [0, 29, 20, 73, 65,]);
     }
 }

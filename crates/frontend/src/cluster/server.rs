@@ -12,7 +12,7 @@ use protocol::header::Serialization;
 use protocol::requests::{EncodeExt, Fields};
 use protocol::signature::CHARGED_TO;
 use remoting::{CallError, Caller, Client, ClientOptions, Response};
-use tokio::sync::watch;
+use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::liveness::{CHECK_INTERVAL, Liveness, MAX_SILENCE};
@@ -118,14 +118,18 @@ struct LazyConnection {
     /// Java reads codes above 32,767 only in JSON headers.
     serialization: Serialization,
     open: Mutex<Option<Client>>,
-    /// The queue of calls that wait for the connection.
-    held: tokio::sync::Mutex<()>,
+    /// The queue of calls that wait for the connection. Each has a reference to it.
+    held: Arc<tokio::sync::Mutex<()>>,
     failed: tokio::sync::Mutex<Option<(Instant, Failure)>>,
 }
 
 impl LazyConnection {
     fn binary() -> Arc<LazyConnection> {
         Arc::new(LazyConnection { serialization: Serialization::Binary, ..LazyConnection::default() })
+    }
+
+    fn has_held_calls(&self) -> bool {
+        Arc::strong_count(&self.held) > 1
     }
 
     fn open(&self) -> Option<Client> {
@@ -189,7 +193,7 @@ impl Server {
         let deadline = Instant::now() + super::CALL_TIMEOUT;
         let mut exchange = std::pin::pin!(async {
             let client = self.reconnect(&self.others).await?;
-            self.exchange(&self.others, client, request, deadline).await
+            self.exchange(&self.others, client, None, request, deadline).await
         });
 
         while timeout(MAX_SILENCE - CHECK_INTERVAL, &mut exchange).await.is_err() {
@@ -240,31 +244,35 @@ impl Server {
         let mut liveness = self.liveness.subscribe();
         let connection = self.connection(request.code);
         let is_usable = liveness.borrow().is_usable();
-        let client = match connection.open().filter(|_| is_usable) {
-            Some(client) => client,
+        let (client, turn) = match connection.open().filter(|_| is_usable && !connection.has_held_calls()) {
+            Some(client) => (client, None),
             // Boxed, or every waiting call would be as large as a TLS handshake.
-            None => Box::pin(self.wait_for_connection(&connection, deadline)).await?,
+            None => {
+                let (client, turn) = Box::pin(self.wait_for_connection(&connection, deadline)).await?;
+                (client, Some(turn))
+            }
         };
 
         tokio::select! {
             biased;
-            response = self.exchange(&connection, client, request, deadline) => response,
+            response = self.exchange(&connection, client, turn, request, deadline) => response,
             _ = liveness.wait_for(Liveness::is_lost) => Err(Failure::NoResponse(self.no_longer_master())),
         }
     }
 
     /// Waits while the server is silent, and connects. A request that is held here can safely go to the next master.
+    /// Later calls wait until the returned guard is dropped.
     async fn wait_for_connection(
         &self,
         connection: &LazyConnection,
         deadline: Instant,
-    ) -> Result<Client, Failure> {
+    ) -> Result<(Client, OwnedMutexGuard<()>), Failure> {
         let mut liveness = self.liveness.subscribe();
         let connect = async {
             // This lock is fair, so requests keep their order.
-            let _turn = connection.held.lock().await;
+            let turn = connection.held.clone().lock_owned().await;
             let _ = self.liveness.subscribe().wait_for(Liveness::is_usable).await;
-            self.reconnect(connection).await
+            self.reconnect(connection).await.map(|client| (client, turn))
         };
 
         tokio::select! {
@@ -284,11 +292,13 @@ impl Server {
         &self,
         connection: &LazyConnection,
         client: Client,
+        turn: Option<OwnedMutexGuard<()>>,
         request: Request<'_>,
         deadline: Instant,
     ) -> Result<Response, Failure> {
         let call_timeout = deadline - Instant::now();
         let pending = client.start_call(request.code, &request, request.body, call_timeout);
+        drop(turn);
         let response = pending.await.inspect_err(|error| {
             // The peer may have disappeared without closing the connection. Pending calls keep it open.
             if matches!(error, CallError::Timeout { .. })

@@ -173,3 +173,20 @@ async fn a_held_call_goes_only_to_the_new_master_and_a_lost_name_server_is_left(
     assert_eq!([master.count(SEND), successor.count(SEND)], [2, 1]);
     assert!(polls(&lost_names) < polls(&names), "{} polls", polls(&lost_names));
 }
+
+#[tokio::test]
+async fn a_new_send_does_not_overtake_a_held_one() {
+    const BATCH: RequestCode = RequestCode::SEND_BATCH_MESSAGE;
+    let Frozen { cluster, master, .. } = freeze().await;
+    let mut held = Box::pin(cluster.attempt("g", Request::new(SEND, &NoFields), far()));
+    assert!(futures::FutureExt::now_or_never(&mut held).is_none());
+
+    master.is_frozen.send_replace(false);
+    until(|| cluster.is_healthy("g")).await;
+    let (new, held) = tokio::join!(cluster.attempt("g", Request::new(BATCH, &NoFields), far()), held);
+    new.and(held).unwrap();
+
+    let mut sends = master.received.borrow().clone();
+    sends.retain(|code| [SEND, BATCH].contains(code));
+    assert_eq!(sends, [SEND, SEND, SEND, BATCH]);
+}

@@ -1,0 +1,145 @@
+//! Sends to a topic with a fixed queue list. A message with a key goes only to the queue at the key's position. While that
+//! queue is unavailable, the send waits for it or for a new list.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::bodies::queue_layout::{REVISION_FIELD, is_permanent_denial};
+use protocol::codes::ResponseCode;
+use remoting::Response;
+use tokio::time::{Instant, sleep};
+
+use super::{Batch, attempt};
+use crate::cluster::Cluster;
+use crate::cluster::metadata::Topic;
+use crate::cluster::server::Failure;
+use crate::error::{Code, ResponseError, Result};
+
+/// The age at which a route is fetched again while sends are rejected. They share that request.
+const MAX_ROUTE_AGE: Duration = Duration::from_millis(100);
+/// How often a waiting send reads the cached route.
+const ROUTE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Returns the broker group and the queue id of a key.
+pub type QueueOf = for<'t> fn(&'t Topic, &str) -> Option<(&'t str, i32)>;
+
+/// Why no queue has stored a batch.
+enum Rejection {
+    Temporary(String),
+    Permanent(ResponseError),
+}
+
+/// Like [`store`](super::store), for a topic with a list and with any rule for keys.
+///
+/// # Errors
+/// `ProxyTimeout`, which clients retry, if the queue is still unavailable at the deadline.
+pub async fn store_listed(
+    cluster: &Arc<Cluster>,
+    batch: &Batch<'_>,
+    queue_of: QueueOf,
+    deadline: Instant,
+) -> Result<(String, Response)> {
+    let mut backoff = cluster.backoff(deadline);
+    loop {
+        let topic = cluster.topic(batch.topic).await?;
+        let reason = match try_queues(cluster, &topic, batch, queue_of, deadline).await {
+            Ok(stored) => return Ok(stored),
+            Err(Rejection::Permanent(error)) => return Err(error),
+            Err(Rejection::Temporary(reason)) => reason,
+        };
+
+        tokio::select! {
+            biased;
+            waited = backoff.after(Failure::Unavailable(reason)) => waited?,
+            () = wait_for_new_list(cluster, batch.topic, &topic) => backoff = cluster.backoff(deadline),
+        }
+    }
+}
+
+/// Tries the queue of the batch's key, or without a key every queue that may be open.
+async fn try_queues(
+    cluster: &Cluster,
+    topic: &Topic,
+    batch: &Batch<'_>,
+    queue_of: QueueOf,
+    deadline: Instant,
+) -> Result<(String, Response), Rejection> {
+    let revision = topic.list.as_ref().and_then(|list| Some((REVISION_FIELD, list.revision.as_deref()?)));
+    let mut next =
+        batch.key.map_or_else(|| any_queue(cluster, topic, batch, &[]), |key| queue_of(topic, key));
+    let mut closed = Vec::new();
+    let mut temporary = None;
+    let mut permanent = None;
+
+    while let Some((broker, id)) = next {
+        let mut first_closed = 0;
+        match attempt(cluster, (broker, id), revision.as_slice(), batch, deadline).await {
+            Ok(response) if response.code == ResponseCode::SUCCESS => {
+                return Ok((broker.to_owned(), response));
+            }
+            Ok(response) if is_queue_closed(&response) => {
+                temporary = Some(ResponseError::from_response(&response).message);
+                // A move closes the last queues of a broker group.
+                first_closed = id;
+            }
+            Ok(response)
+                if matches!(response.code, ResponseCode::NO_PERMISSION | ResponseCode::SYSTEM_BUSY) =>
+            {
+                permanent = Some(ResponseError::from_response(&response));
+            }
+            Ok(response) => return Err(Rejection::Permanent(ResponseError::from_response(&response))),
+            Err(Failure::Unavailable(reason)) => temporary = Some(reason),
+            Err(failure) => return Err(Rejection::Permanent(failure.into())),
+        }
+
+        cluster.topics.limit_age(batch.topic, MAX_ROUTE_AGE);
+        if batch.key.is_some() || Instant::now() >= deadline {
+            break;
+        }
+        closed.push((broker, first_closed));
+        next = any_queue(cluster, topic, batch, &closed);
+    }
+
+    let no_queue =
+        || ResponseError::new(Code::Forbidden, format_args!("topic {} has no writable queue", batch.topic));
+    Err(temporary
+        .map_or_else(|| Rejection::Permanent(permanent.unwrap_or_else(no_queue)), Rejection::Temporary))
+}
+
+/// Chooses the queue for a batch without a key. `closed` has broker groups with the first of their queues to skip.
+fn any_queue<'t>(
+    cluster: &Cluster,
+    topic: &'t Topic,
+    batch: &Batch<'_>,
+    closed: &[(&str, i32)],
+) -> Option<(&'t str, i32)> {
+    let may_be_open =
+        |(broker, id): &(&str, i32)| closed.iter().all(|(name, first)| name != broker || id < first);
+    let is_healthy = |(broker, _): &(&str, i32)| topic.is_writable_on(broker) && cluster.is_healthy(broker);
+    // A client's retry has the same affinity, and would fail at the same degraded group.
+    let suits_affinity = |(broker, _): &(&str, i32)| {
+        batch.affinity.is_none() || cluster.master(broker).is_some_and(|master| !master.is_degraded())
+    };
+
+    let preferred = batch.affinity.and_then(|key| topic.queue_of(key));
+    let mut queues = preferred.into_iter().chain(topic.queues_round_robin()).filter(may_be_open);
+    let mut healthy = queues.clone().filter(is_healthy);
+    healthy.clone().find(suits_affinity).or_else(|| healthy.next()).or_else(|| queues.next())
+}
+
+/// Returns whether a queue is paused, or is missing because the route or the broker is not up to date.
+fn is_queue_closed(response: &Response) -> bool {
+    match response.code {
+        ResponseCode::NO_PERMISSION => !response.remark.as_deref().is_some_and(is_permanent_denial),
+        ResponseCode::TOPIC_NOT_EXIST | ResponseCode::INVALID_PARAMETER => true,
+        _ => false,
+    }
+}
+
+/// Also returns when the topic is deleted.
+async fn wait_for_new_list(cluster: &Arc<Cluster>, name: &str, old: &Topic) {
+    while cluster.topic(name).await.is_ok_and(|topic| topic.list == old.list) {
+        sleep(ROUTE_CHECK_INTERVAL).await;
+        cluster.topics.limit_age(name, MAX_ROUTE_AGE);
+    }
+}
