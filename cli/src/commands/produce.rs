@@ -46,6 +46,9 @@ Examples:
 ///
 /// Without --file, --body, --size and --count, the command sends the lines that a shell pipes into it, or else the
 /// sample "message 1". It does not read the input of a calling script or function, so use --file - in those.
+///
+/// Messages with the same property __SHARDINGKEY go to the same queue. On a topic with a fixed queue list, they wait up
+/// to 30 seconds while that queue is unavailable.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {

@@ -13,6 +13,7 @@ use crate::broker_groups::broker_groups;
 use crate::error::RequestError;
 use crate::read_endpoints::ReadEndpoints;
 use crate::routes::{RouteError, RoutedQueue, Routes};
+use crate::topic_settings::is_placed_on;
 pub use crate::topic_settings::{DEFAULT_QUEUES, TopicUpdate};
 use crate::{Client, namesrv, replica, survey};
 
@@ -185,7 +186,7 @@ impl Admin {
     }
 
     /// Creates a topic on every master in scope, or changes only the fields set in `update`. A master that lacks the
-    /// topic gets the config of the other masters.
+    /// topic gets the config of the other masters. Broker groups outside the topic's placement get no new queues.
     ///
     /// # Errors
     /// The first master that fails. Nothing is changed until the current config has been read from all masters.
@@ -196,7 +197,12 @@ impl Admin {
     ) -> Result<TopicUpdateResult, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
         let planned = self.plan_topic(update, &groups).await?;
-        for ((name, addr), TopicChange { before, after, .. }) in groups.masters.iter().zip(&planned.on) {
+        for (name, addr) in &groups.masters {
+            let Some(TopicChange { before, after, .. }) =
+                planned.on.iter().find(|on| on.broker_name == *name)
+            else {
+                continue;
+            };
             if before.as_ref() == Some(after) {
                 continue;
             }
@@ -223,7 +229,7 @@ impl Admin {
         for (name, addr) in &groups.masters {
             found.push(self.find_topic_at(addr, &update.topic).await.map_err(failed(name))?);
         }
-        let template = found.iter().flatten().next().cloned();
+        let template = found.iter().flatten().min_by_key(|config| config.write_queue_nums == 0).cloned();
         let mut on = Vec::new();
         for ((name, addr), before) in groups.masters.iter().zip(found) {
             let last_used = match &before {
@@ -234,7 +240,12 @@ impl Admin {
                 }
                 _ => None,
             };
-            let after = update.config(before.as_ref(), template.as_ref(), last_used);
+            let mut after = update.config(before.as_ref(), template.as_ref(), last_used);
+            if !is_placed_on(&after, name) {
+                let Some(before) = &before else { continue };
+                after.write_queue_nums = before.write_queue_nums;
+                after.read_queue_nums = before.read_queue_nums;
+            }
             on.push(TopicChange { broker_name: name.clone(), before, after });
         }
         Ok(TopicUpdateResult { on, without_master: groups.without_master.clone() })

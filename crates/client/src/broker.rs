@@ -8,9 +8,11 @@ use bytes::Bytes;
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::ha_runtime_info::HaRuntimeInfo;
 use protocol::bodies::kv_table::KvTable;
+use protocol::bodies::queue_layout::REVISION_FIELD;
 use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
 use protocol::bodies::topic_config::{CreateTopicList, TopicConfig};
 use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::ExtWriter;
 use protocol::json::JsonBody;
 use protocol::requests::{
     CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply, QueryConsumerOffset,
@@ -101,9 +103,20 @@ pub async fn send(
     body: &[u8],
     timeout: Duration,
 ) -> Result<SendResult, RequestError> {
+    send_with_revision(client, header, None, body, timeout).await
+}
+
+/// Like [`send`], with the revision of the fixed queue list from which the queue was chosen.
+pub async fn send_with_revision(
+    client: &Client,
+    header: &SendMessage<'_>,
+    revision: Option<u32>,
+    body: &[u8],
+    timeout: Duration,
+) -> Result<SendResult, RequestError> {
     let code = if header.batch { RequestCode::SEND_BATCH_MESSAGE } else { RequestCode::SEND_MESSAGE_V2 };
     let call = Call { client, code, timeout };
-    let response = call.send(header, body).await?;
+    let response = call.send(&SendFields { header, revision }, body).await?;
     let durability = match response.code {
         ResponseCode::SUCCESS => Durability::AsConfigured,
         ResponseCode::FLUSH_DISK_TIMEOUT => Durability::FlushDiskTimeout,
@@ -118,6 +131,20 @@ pub async fn send(
         queue_offset: reply.queue_offset,
         durability,
     })
+}
+
+struct SendFields<'a> {
+    header: &'a SendMessage<'a>,
+    revision: Option<u32>,
+}
+
+impl EncodeExt for SendFields<'_> {
+    fn encode(&self, w: &mut ExtWriter<'_>) {
+        self.header.encode(w);
+        if let Some(revision) = self.revision {
+            w.text(REVISION_FIELD, &revision.to_string());
+        }
+    }
 }
 
 /// Stores the records of a pull from a dead-letter queue, or of discarded transactions, on another broker group.
@@ -215,10 +242,10 @@ pub async fn search_offset(
     offset(client, RequestCode::SEARCH_OFFSET_BY_TIMESTAMP, &header).await
 }
 
-/// Creates a topic or changes its settings.
+/// Creates a topic or changes its settings. The state of a fixed queue list is not sent.
 pub async fn create_topic(client: &Client, topic: &TopicConfig) -> Result<(), RequestError> {
-    let attributes =
-        topic.attributes.iter().map(|(key, value)| format!("+{key}={value}")).collect::<Vec<_>>().join(",");
+    let declared = topic.attributes.iter().filter(|(key, _)| !layout::is_state_attribute(key));
+    let attributes = declared.map(|(key, value)| format!("+{key}={value}")).collect::<Vec<_>>().join(",");
     let header = CreateTopic {
         topic: Cow::Borrowed(&topic.topic_name),
         default_topic: Some(Cow::Borrowed(protocol::names::AUTO_CREATE_TOPIC)),

@@ -1,5 +1,8 @@
 //! Minimal producer that sends one message or batch at a time. It selects queues round-robin, retries on another
-//! broker, and triggers topic auto-creation like the Java producer.
+//! broker, and triggers topic auto-creation like the Java producer. `producer/listed.rs` sends to topics with a fixed queue
+//! list.
+
+mod listed;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -7,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use layout::QueueList;
 use protocol::codes::ResponseCode;
 use protocol::header::FieldValue;
 use protocol::message::{BatchItem, push_batch_item};
@@ -19,6 +23,7 @@ use crate::broker::{self, SendResult};
 use crate::error::RequestError;
 use crate::message::{Message, unique_key};
 use crate::routes::{Route, RouteError, RoutedQueue, Routes};
+pub use listed::{position_of, sharding_key};
 
 /// How long to wait before a send is retried on the same queue.
 const SAME_QUEUE_RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -47,6 +52,17 @@ impl Default for ProducerOptions {
     }
 }
 
+/// The queue for a send.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// Any queue. On a topic with a fixed queue list, the sharding key of the first message selects one.
+    Any,
+    /// A queue from [`Producer::write_queues`].
+    Queue(RoutedQueue),
+    /// The queue that the topic's fixed list has at `index`, also after a move.
+    Position { index: usize, list_length: usize },
+}
+
 /// Result of a successful send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
@@ -73,6 +89,9 @@ pub enum SendError {
         /// Broker groups that have the topic but no master.
         without_master: Vec<String>,
     },
+    /// The list's length is no longer that of a [`Target::Position`].
+    #[error("send to topic {topic}: its queue list has changed, and with it the queue of every key")]
+    ListChanged { topic: String },
     /// The route lookup failed.
     #[error("send to topic {topic}: {source}")]
     Route { topic: String, source: RouteError },
@@ -111,6 +130,7 @@ pub struct Producer {
 
 struct Outgoing<'a> {
     topic: &'a str,
+    sharding_key: Option<&'a str>,
     id: String,
     properties: String,
     body: Cow<'a, [u8]>,
@@ -124,6 +144,7 @@ impl<'a> Outgoing<'a> {
     fn single(id: String, message: &'a Message) -> Result<Self, SendError> {
         Ok(Outgoing {
             topic: &message.topic,
+            sharding_key: sharding_key(message),
             properties: encode_properties(message, &id)?,
             id,
             body: Cow::Borrowed(&message.body),
@@ -154,7 +175,16 @@ impl<'a> Outgoing<'a> {
         let mut properties = String::new();
         properties::push(&mut properties, names::WAIT, "true");
         let (id, body) = ((*id).to_owned(), Cow::Owned(body));
-        Ok(Outgoing { topic, id, properties, body, flag: 0, compression: 0, batch: true })
+        Ok(Outgoing {
+            topic,
+            sharding_key: sharding_key(first),
+            id,
+            properties,
+            body,
+            flag: 0,
+            compression: 0,
+            batch: true,
+        })
     }
 }
 
@@ -194,7 +224,7 @@ impl Producer {
 
     /// Sends a message under a unique key that the caller has chosen; otherwise as [`Producer::send`].
     pub async fn send_as(&self, id: String, message: &Message) -> Result<Receipt, SendError> {
-        self.deliver(&Outgoing::single(id, message)?, None).await
+        self.deliver(&Outgoing::single(id, message)?, &Target::Any).await
     }
 
     /// Sends messages of one topic to one queue with one request; all are stored or none.
@@ -204,24 +234,24 @@ impl Producer {
     pub async fn send_batch(&self, messages: &[Message]) -> Result<Receipt, SendError> {
         let ids: Vec<String> = messages.iter().map(|_| unique_key()).collect();
         let batch: Vec<_> = ids.iter().map(String::as_str).zip(messages).collect();
-        self.deliver(&Outgoing::batch(&batch)?, None).await
+        self.deliver(&Outgoing::batch(&batch)?, &Target::Any).await
     }
 
-    /// Sends messages, each with its unique key, with one request; all are stored or none. With a `queue` from
-    /// [`Producer::write_queues`], retries go to that queue too, so that its order is preserved.
+    /// Sends messages, each with its unique key, with one request; all are stored or none. Retries have the same
+    /// `target`, so that its order is preserved.
     ///
     /// # Errors
     /// As [`Producer::send_batch`].
     pub async fn send_to(
         &self,
-        queue: Option<&RoutedQueue>,
+        target: &Target,
         messages: &[(&str, &Message)],
     ) -> Result<Receipt, SendError> {
         let outgoing = match messages {
             [(id, message)] => Outgoing::single((*id).to_owned(), message)?,
             _ => Outgoing::batch(messages)?,
         };
-        self.deliver(&outgoing, queue).await
+        self.deliver(&outgoing, target).await
     }
 
     /// Returns the queues that accept writes, at least one. For an unknown topic, those that auto-creation would give it.
@@ -234,11 +264,17 @@ impl Producer {
         if route.write.is_empty() { Err(not_writeable(topic, &route)) } else { Ok(route.write.clone()) }
     }
 
-    async fn deliver(
-        &self,
-        outgoing: &Outgoing<'_>,
-        fixed: Option<&RoutedQueue>,
-    ) -> Result<Receipt, SendError> {
+    /// Returns the topic's fixed queue list or order configuration, if it has one.
+    ///
+    /// # Errors
+    /// [`SendError::Route`].
+    pub async fn queue_list(&self, topic: &str) -> Result<Option<QueueList>, SendError> {
+        let route =
+            self.route(topic).await.map_err(|source| SendError::Route { topic: topic.to_owned(), source })?;
+        Ok(route.list.clone())
+    }
+
+    async fn deliver(&self, outgoing: &Outgoing<'_>, target: &Target) -> Result<Receipt, SendError> {
         let topic = outgoing.topic;
         let mut failed_brokers = BTreeSet::new();
         let (mut attempts, mut may_be_duplicate) = (0, false);
@@ -247,23 +283,30 @@ impl Producer {
                 .route(topic)
                 .await
                 .map_err(|source| SendError::Route { topic: topic.to_owned(), source })?;
-            let queue = match fixed {
-                Some(fixed) => current(&route.write, fixed),
-                None => choose(&route.write, self.counter.fetch_add(1, Ordering::Relaxed), &failed_brokers)
-                    .ok_or_else(|| not_writeable(topic, &route))?,
+            if route.list.is_some() {
+                let mut receipt = Box::pin(self.deliver_listed(outgoing, target, route)).await?;
+                receipt.may_be_duplicate |= may_be_duplicate;
+                return Ok(receipt);
+            }
+            let queue = match target {
+                Target::Position { .. } => return Err(SendError::ListChanged { topic: topic.to_owned() }),
+                Target::Queue(fixed) => current(&route.write, fixed),
+                Target::Any => {
+                    choose(&route.write, self.counter.fetch_add(1, Ordering::Relaxed), &failed_brokers)
+                        .ok_or_else(|| not_writeable(topic, &route))?
+                }
             };
             attempts += 1;
-            match self.attempt(outgoing, queue).await {
+            match self.attempt(outgoing, queue, None).await {
                 Ok(sent) => {
                     let (id, broker_name) = (outgoing.id.clone(), queue.broker_name.clone());
                     return Ok(Receipt { id, broker_name, sent, may_be_duplicate });
                 }
                 Err(error) if attempts <= self.options.retries && is_retryable(&error) => {
                     tracing::debug!("send to {} failed, retrying: {error}", queue.addr);
-                    may_be_duplicate |=
-                        matches!(error, RequestError::Call(CallError::Lost(_) | CallError::Timeout { .. }));
+                    may_be_duplicate |= may_be_stored(&error);
                     failed_brokers.insert(queue.broker_name.clone());
-                    if fixed.is_some() {
+                    if *target != Target::Any {
                         tokio::time::sleep(SAME_QUEUE_RETRY_INTERVAL).await;
                     }
                     // The failed broker may have moved. Keep the old route if the refresh fails.
@@ -286,6 +329,7 @@ impl Producer {
                     write: up_to(&template.write, self.options.default_queues),
                     read: up_to(&template.read, self.options.default_queues),
                     members: template.members.clone(),
+                    ..Route::default()
                 }))
             }
             known => known,
@@ -296,6 +340,7 @@ impl Producer {
         &self,
         outgoing: &Outgoing<'_>,
         queue: &RoutedQueue,
+        list_revision: Option<u32>,
     ) -> Result<SendResult, RequestError> {
         let client = self.routes.connections().to(&queue.addr).await?;
         let header = SendMessage {
@@ -313,7 +358,8 @@ impl Producer {
             max_reconsume_times: None,
             batch: outgoing.batch,
         };
-        broker::send(&client, &header, &outgoing.body, self.options.timeout).await
+        broker::send_with_revision(&client, &header, list_revision, &outgoing.body, self.options.timeout)
+            .await
     }
 }
 
@@ -341,6 +387,10 @@ fn choose<'a>(
         ([], all) => Some(&all[counter % all.len()]),
         (good, _) => Some(good[counter % good.len()]),
     }
+}
+
+fn may_be_stored(error: &RequestError) -> bool {
+    matches!(error, RequestError::Call(CallError::Lost(_) | CallError::Timeout { .. }))
 }
 
 // Matches the codes after which the Java producer retries on another broker.
@@ -510,7 +560,10 @@ mod tests {
         .await;
         let producer = producer(&name_server);
         let queue = &producer.write_queues("T").await.unwrap()[1];
-        let receipt = producer.send_to(Some(queue), &[("K", &Message::new("T", "body"))]).await.unwrap();
+        let receipt = producer
+            .send_to(&Target::Queue(queue.clone()), &[("K", &Message::new("T", "body"))])
+            .await
+            .unwrap();
         assert_eq!((receipt.id.as_str(), receipt.broker_name.as_str(), receipt.sent.queue_id), ("K", "a", 1));
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use layout::QueueList;
 use parking_lot::Mutex;
 use protocol::bodies::route::{MASTER_ID, TopicRouteData};
 use protocol::bodies::topic_config::perm;
@@ -32,18 +33,23 @@ pub struct RoutedQueue {
 /// The write and read queues of a topic, sorted by broker name. A group without a master has only read queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Route {
-    /// Queues to send to.
+    /// Queues to send to. With a list, those of its queues that are available, each once.
     pub write: Vec<RoutedQueue>,
     /// Queues to pull from.
     pub read: Vec<RoutedQueue>,
     /// Member addresses by broker name and broker id. The master has id 0.
     pub members: BTreeMap<String, BTreeMap<i64, String>>,
+    /// The queues from which keys choose, if the topic has a fixed queue list or an order configuration.
+    pub list: Option<QueueList>,
+    /// The revision of a fixed queue list.
+    pub list_revision: Option<u32>,
 }
 
 impl Route {
     /// Builds a route from a name server's response.
     pub fn new(data: &TopicRouteData) -> Self {
-        let mut route = Route::default();
+        let list = data.order_topic_conf.as_deref().and_then(|text| QueueList::from_order_conf(text).ok());
+        let mut route = Route { list, list_revision: data.queue_layout_revision, ..Route::default() };
         let mut brokers: Vec<_> = data.queue_datas.iter().collect();
         brokers.sort_by(|a, b| a.broker_name.cmp(&b.broker_name));
         for queues in brokers {
@@ -59,13 +65,20 @@ impl Route {
                 queue_id,
             };
             if perm::is_writeable(queues.perm) && *first == MASTER_ID {
-                route.write.extend((0..queues.write_queue_nums).map(queue));
+                let listed = route.list.as_ref().map(|list| list.queues_on(&queues.broker_name) as i32);
+                route.write.extend((0..listed.unwrap_or(queues.write_queue_nums)).map(queue));
             }
             if perm::is_readable(queues.perm) {
                 route.read.extend((0..queues.read_queue_nums).map(queue));
             }
         }
         route
+    }
+
+    /// Returns a queue with the address of its master, if it has one.
+    pub fn at_master(&self, broker_name: &str, queue_id: i32) -> Option<RoutedQueue> {
+        let addr = self.members.get(broker_name)?.get(&MASTER_ID)?.clone();
+        Some(RoutedQueue { broker_name: broker_name.to_owned(), addr, queue_id })
     }
 
     /// Returns the groups that cannot be written to because they have no master.
@@ -147,9 +160,14 @@ impl Routes {
 
     /// Returns a route that is at most [`ROUTE_TTL`] old.
     pub async fn get(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
+        self.get_newer_than(topic, ROUTE_TTL).await
+    }
+
+    /// Returns a route that is at most `max_age` old.
+    pub async fn get_newer_than(&self, topic: &str, max_age: Duration) -> Result<Arc<Route>, RouteError> {
         let known = self.cache.lock().get(topic).cloned();
         match known {
-            Some(known) if known.fetched_at.elapsed() < ROUTE_TTL => Ok(known.route),
+            Some(known) if known.fetched_at.elapsed() < max_age => Ok(known.route),
             _ => self.refresh(topic).await,
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use layout::{LayoutState, declared};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 
 /// Default number of queues per broker for a new topic.
@@ -21,6 +22,26 @@ pub fn permission(config: &TopicConfig) -> &'static str {
 /// Returns the type of messages that gRPC producers may send to a topic.
 pub fn message_type(config: &TopicConfig) -> &str {
     config.message_type().filter(|kind| *kind != "UNSPECIFIED").unwrap_or("NORMAL")
+}
+
+/// Returns the state of a topic's fixed queue list, if it has one.
+pub fn list_state(config: &TopicConfig) -> Option<LayoutState> {
+    LayoutState::read(&config.attributes).ok().flatten()
+}
+
+/// Returns a topic's settings without the state of its queue list, which differs between broker groups.
+pub fn without_list_state(config: &TopicConfig) -> TopicConfig {
+    let mut config = config.clone();
+    config.attributes.retain(|key, _| !layout::is_state_attribute(key));
+    config
+}
+
+/// Returns whether a topic's placement allows write queues on a broker group. Its name ends in its number.
+pub fn is_placed_on(config: &TopicConfig, broker_name: &str) -> bool {
+    let number = broker_name.rsplit('-').next().and_then(|number| number.parse().ok());
+    declared::placement(&config.attributes)
+        .zip(number)
+        .is_none_or(|(groups, number)| groups.contains(&number))
 }
 
 /// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
@@ -50,10 +71,13 @@ impl TopicUpdate {
             write_queue_nums: DEFAULT_QUEUES,
             ..TopicConfig::default()
         };
-        let mut config = before.or(template).cloned().unwrap_or_else(new);
+        let mut config = before.cloned().or_else(|| template.map(without_list_state)).unwrap_or_else(new);
         if let Some(queues) = self.queues {
             config.write_queue_nums = queues;
             config.read_queue_nums = last_used.map_or(queues, |last_used| queues.max(last_used + 1));
+            // Listed queues get messages until their keys have moved.
+            let listed = list_state(&config).map_or(0, |state| state.needed_queues() as i32);
+            config.read_queue_nums = config.read_queue_nums.max(listed);
         }
         if let Some(bits) = self.permission {
             config.perm = config.perm & !READ_WRITE | bits;

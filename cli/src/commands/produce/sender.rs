@@ -1,17 +1,16 @@
 //! Sends a chunk of messages as batches, to all of their queues concurrently.
 //!
-//! Each queue has at most one request in flight, and a batch is stored as a whole. A retry or a failure therefore
-//! cannot reorder the messages of a queue.
+//! Each queue, or each position of a fixed queue list, has at most one request in flight, and a batch is stored as a
+//! whole. A retry or a failure therefore cannot reorder the messages of a queue.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use anyhow::bail;
 use client::broker::SendResult;
 use client::parallel::spawn_all;
-use client::producer::{Producer, Receipt, SendError};
+use client::producer::{Producer, Receipt, SendError, Target, position_of, sharding_key};
 use client::routes::RoutedQueue;
 use protocol::codes::ResponseCode;
-use protocol::properties::{java_hash, names};
 
 use super::Stop;
 use super::input::Item;
@@ -23,6 +22,8 @@ pub struct Sender {
     producer: Producer,
     /// The writable queues at the start. Later route changes must not move a source queue to another target queue.
     queues: Vec<RoutedQueue>,
+    /// Whether `queues` are the positions of the topic's fixed queue list instead. They have no addresses.
+    follows_list: bool,
     /// Index of the queue that `--queue` names.
     fixed: Option<usize>,
 }
@@ -34,9 +35,20 @@ impl Sender {
         topic: &str,
         queue: Option<(Option<&str>, i32)>,
     ) -> anyhow::Result<Sender> {
+        if queue.is_none()
+            && let Some(list) = producer.queue_list(topic).await?
+        {
+            let queues = list.positions().map(|(group, id)| RoutedQueue {
+                broker_name: group.to_owned(),
+                addr: String::new(),
+                queue_id: id as i32,
+            });
+            return Ok(Sender { producer, queues: queues.collect(), follows_list: true, fixed: None });
+        }
+
         let queues = producer.write_queues(topic).await?;
         let fixed = queue.map(|(broker, id)| find_queue(&queues, topic, broker, id)).transpose()?;
-        Ok(Sender { producer, queues, fixed })
+        Ok(Sender { producer, queues, follows_list: false, fixed })
     }
 
     /// Sends the items. Returns those that were stored, in input order, and the first failure.
@@ -45,9 +57,9 @@ impl Sender {
         for item in items {
             by_queue.entry(self.fixed.or_else(|| target_queue(&self.queues, &item))).or_default().push(item);
         }
-        let sends = by_queue.into_iter().map(|(index, items)| {
-            send_in_order(self.producer.clone(), index.map(|index| self.queues[index].clone()), items)
-        });
+        let sends = by_queue
+            .into_iter()
+            .map(|(index, items)| send_in_order(self.producer.clone(), self.target(index), items));
         let (stored, failures): (Vec<_>, Vec<_>) = spawn_all(sends).await.into_iter().unzip();
         let mut stored: Vec<Stored> = stored.into_iter().flatten().collect();
         stored.sort_by_key(|(line, _)| *line);
@@ -57,20 +69,24 @@ impl Sender {
         });
         (stored, failure)
     }
+
+    fn target(&self, index: Option<usize>) -> Target {
+        match index {
+            None => Target::Any,
+            Some(index) if self.follows_list => Target::Position { index, list_length: self.queues.len() },
+            Some(index) => Target::Queue(self.queues[index].clone()),
+        }
+    }
 }
 
-/// Sends items up to the first failure. Without a queue, each request goes to the producer's next queue.
-async fn send_in_order(
-    producer: Producer,
-    queue: Option<RoutedQueue>,
-    items: Vec<Item>,
-) -> (Vec<Stored>, Option<Stop>) {
+/// Sends items up to the first failure. With [`Target::Any`], each request goes to the producer's next queue.
+async fn send_in_order(producer: Producer, target: Target, items: Vec<Item>) -> (Vec<Stored>, Option<Stop>) {
     let mut stored = Vec::new();
     let mut batches: VecDeque<&[Item]> =
         items.chunk_by(|a, b| a.message.is_batchable() && b.message.is_batchable()).collect();
     while let Some(batch) = batches.pop_front() {
         let messages = Vec::from_iter(batch.iter().map(|item| (item.id.as_str(), &item.message)));
-        match producer.send_to(queue.as_ref(), &messages).await {
+        match producer.send_to(&target, &messages).await {
             Ok(receipt) => stored.extend(split_receipt(receipt, batch)),
             // Halving finds the message that is at fault, or a batch size that the broker accepts.
             Err(error) if batch.len() > 1 && is_about_content(&error) => {
@@ -102,21 +118,19 @@ fn is_about_content(error: &SendError) -> bool {
     match error {
         SendError::Unsendable { .. } => true,
         SendError::Failed { source, .. } => source.response_code() == Some(ResponseCode::MESSAGE_ILLEGAL),
-        SendError::NotWriteable { .. } | SendError::Route { .. } => false,
+        SendError::NotWriteable { .. } | SendError::ListChanged { .. } | SendError::Route { .. } => false,
     }
 }
 
 /// Returns the index of the queue for a message whose order matters. It depends only on the source queue or the
 /// sharding key, so that a resumed import chooses the same one.
 fn target_queue(queues: &[RoutedQueue], item: &Item) -> Option<usize> {
-    let hash = |text: &str| java_hash(text).unsigned_abs() as usize;
     let Some((source_broker, source_id)) = &item.source else {
-        let (_, key) = item.message.properties.iter().rfind(|(name, _)| name == names::SHARDING_KEY)?;
-        return Some(hash(key) % queues.len());
+        return Some(position_of(sharding_key(&item.message)?, queues.len()));
     };
     let brokers: Vec<&[RoutedQueue]> = queues.chunk_by(|a, b| a.broker_name == b.broker_name).collect();
     let same_name = brokers.iter().position(|queues| queues[0].broker_name == *source_broker);
-    let broker = same_name.unwrap_or_else(|| hash(source_broker) % brokers.len());
+    let broker = same_name.unwrap_or_else(|| position_of(source_broker, brokers.len()));
     let first: usize = brokers[..broker].iter().map(|queues| queues.len()).sum();
     Some(first + *source_id as usize % brokers[broker].len())
 }
@@ -142,6 +156,7 @@ fn find_queue(queues: &[RoutedQueue], topic: &str, broker: Option<&str>, id: i32
 #[cfg(test)]
 mod tests {
     use client::message::Message;
+    use protocol::properties::names;
 
     use super::*;
 

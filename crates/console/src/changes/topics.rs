@@ -3,6 +3,7 @@
 use client::admin::{DEFAULT_QUEUES, find_topic};
 use client::guards::{self, TopicRisk};
 use client::system_topics::is_system_topic;
+use client::topic_settings::is_placed_on;
 pub use client::topic_settings::{PERMISSIONS, permission};
 use client::{broker, namesrv};
 use protocol::bodies::topic_config::{TopicConfig, perm};
@@ -54,10 +55,12 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
     }
     // A topic may exist on only some broker groups. Creating adds it to the others; changing affects only those that
     // have it.
-    found.retain(|(_, before)| before.is_none() == is_new);
+    let existing = found.iter().find_map(|(_, before)| before.clone());
+    let is_placed = |name: &str| existing.as_ref().is_none_or(|config| is_placed_on(config, name));
+    found.retain(|(broker, before)| before.is_none() == is_new && (!is_new || is_placed(&broker.name)));
     let mut steps = Vec::new();
     for (broker, before) in found {
-        let after = edited(ctx, &topic, before.as_ref())?;
+        let after = edited(ctx, &topic, before.as_ref(), is_placed(&broker.name))?;
         steps.push((broker, before, after));
     }
     let Some((.., first)) = steps.first() else {
@@ -209,8 +212,14 @@ pub async fn ensure_user_topic(reader: &Reader, topic: &str) -> Result<()> {
     Ok(())
 }
 
-/// Builds the topic config for one broker. Fields that the form omits keep their value.
-fn edited(ctx: &RequestContext, topic: &str, before: Option<&TopicConfig>) -> Result<TopicConfig> {
+/// Builds the topic config for one broker. Fields that the form omits keep their value, and so do the queues
+/// outside the topic's placement.
+fn edited(
+    ctx: &RequestContext,
+    topic: &str,
+    before: Option<&TopicConfig>,
+    is_placed: bool,
+) -> Result<TopicConfig> {
     let new = || TopicConfig {
         topic_name: topic.to_owned(),
         read_queue_nums: 0,
@@ -218,8 +227,9 @@ fn edited(ctx: &RequestContext, topic: &str, before: Option<&TopicConfig>) -> Re
         ..TopicConfig::default()
     };
     let mut config = before.cloned().unwrap_or_else(new);
-    let queues = ctx.fields.number("queues")?.unwrap_or(config.write_queue_nums);
-    if !(1..=MAX_QUEUES).contains(&queues) {
+    let given = ctx.fields.number("queues")?.filter(|_| is_placed);
+    let queues = given.unwrap_or(config.write_queue_nums);
+    if given.is_some() && !(1..=MAX_QUEUES).contains(&queues) {
         return Err(Problem::invalid(t!(
             "queues is {queues}; give 1 to {MAX_QUEUES}",
             "队列数为 {queues}，应在 1 到 {MAX_QUEUES} 之间"

@@ -1,7 +1,10 @@
 //! The topic list, and the page of one topic with its queues and consumer groups.
 
+use std::collections::BTreeMap;
+
 use client::admin::DEFAULT_QUEUES;
 use client::system_topics::is_system_topic;
+use client::topic_settings::{list_state, without_list_state};
 use maud::{Markup, html};
 use serde_json::json;
 
@@ -95,12 +98,16 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
             @for queue in &topic.queues { tr {
                 td { a href={ (browse) "&broker=" (encode(&queue.broker)) "&queue=" (queue.queue) } { (queue.broker) " / " (queue.queue) } }
                 @let config = &topic.settings[&queue.broker];
-                td { @if queue.queue < config.write_queue_nums { (permission_label(permission(config))) } @else { (t!("No longer written", "已停止写入")) } }
+                @let written = list_state(config).map_or(config.write_queue_nums, |state| state.listed_queues() as i32);
+                td { @if queue.queue < written { (permission_label(permission(config))) } @else { (t!("No longer written", "已停止写入")) } }
                 td.n { (count(queue.min_offset)) } td.n { (count(queue.max_offset)) } td.n { (ago(queue.newest_ms)) }
             } }
         })))
     };
-    let json = json!({ "topic": name, "owner": owner, "messages": messages, "settings": topic.settings, "queues": topic.queues, "lag": lags, "rate_in": topic.rate_in });
+    let settings = BTreeMap::from_iter(
+        topic.settings.iter().map(|(broker, config)| (broker, without_list_state(config))),
+    );
+    let json = json!({ "topic": name, "owner": owner, "messages": messages, "settings": settings, "queues": topic.queues, "lag": lags, "rate_in": topic.rate_in });
     Ok(Page::live(Text::verbatim(name), json, html))
 }
 
