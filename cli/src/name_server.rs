@@ -24,6 +24,17 @@ pub async fn wait_until_known(routes: &Routes, topic: &str) -> anyhow::Result<()
     known.map_err(|_| anyhow::anyhow!("no name server knows topic {topic} after {NEW_TOPIC_TIMEOUT:?}"))
 }
 
+/// Waits until a topic's route has the fixed queue list that its brokers store.
+pub async fn wait_for_list(routes: &Routes, topic: &str) -> anyhow::Result<()> {
+    let served = timeout(NEW_TOPIC_TIMEOUT, poll_route(routes, topic, |route| route.list.is_some())).await;
+    served.map_err(|_| {
+        anyhow::anyhow!(
+            "the route of topic {topic} lacks its queue list after {NEW_TOPIC_TIMEOUT:?}; the name servers must be \
+             Gantry's, of this release"
+        )
+    })
+}
+
 /// Waits briefly for a topic's route to satisfy `is_expected`. Best effort: a timeout is ignored.
 pub async fn wait_for_route(routes: &Routes, topic: &str, is_expected: impl Fn(&Route) -> bool) {
     let _ = timeout(ROUTE_UPDATE_TIMEOUT, poll_route(routes, topic, is_expected)).await;

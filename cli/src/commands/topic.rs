@@ -1,4 +1,4 @@
-//! `gantry topic`: lists and describes topics. `topic/create.rs` and `topic/delete.rs` change them.
+//! `gantry topic`: lists and describes topics. `topic/create.rs`, `topic/spread.rs` and `topic/delete.rs` change them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use client::admin::{Admin, AdminError, QueueBounds, Scope};
 use client::format::count;
 use client::routes::{Route, RouteError, Routes};
 pub use client::system_topics::is_system_topic;
-use client::topic_settings::{message_type, permission};
+use client::topic_settings::{message_type, permission, without_list_state};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig};
 use serde_json::json;
 
@@ -20,6 +20,8 @@ use crate::target;
 
 mod create;
 mod delete;
+mod queue_list;
+mod spread;
 
 /// A topic's config by broker group.
 type Configs = BTreeMap<String, TopicConfig>;
@@ -48,6 +50,7 @@ enum Command {
         all: bool,
     },
     Create(create::Arguments),
+    Spread(spread::Arguments),
     /// Deletes a topic with all its messages
     ///
     /// First shows how many messages the topic holds and which consumer groups read it. On a terminal, asks for
@@ -61,7 +64,7 @@ enum Command {
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Shows a topic's settings, and the offsets and message count of each queue
+    /// Shows a topic's settings, its fixed queue list, and the offsets and message count of each queue
     #[command(after_help = "Examples:
   gantry topic describe orders")]
     Describe {
@@ -76,6 +79,7 @@ pub async fn run(Arguments { command, target, output: format }: &Arguments) -> a
     match command {
         Command::List { all } => list(&routes, *all, *format).await,
         Command::Create(arguments) => create::run(&routes, target, arguments, *format).await,
+        Command::Spread(arguments) => spread::run(&routes, target, arguments, *format).await,
         Command::Delete { topic, confirm } => delete::run(&routes, target, topic, *confirm, *format).await,
         Command::Describe { topic } => describe(&routes, topic, *format).await,
     }
@@ -150,27 +154,34 @@ fn distinct(configs: &Configs, setting: fn(&TopicConfig) -> &str) -> Option<Stri
 
 async fn describe(routes: &Routes, topic: &str, format: Format) -> anyhow::Result<()> {
     find_topic(routes, topic).await?;
-    warn_without_master(routes.get(topic).await?.without_master());
+    let route = routes.get(topic).await?;
+    warn_without_master(route.without_master());
     let admin = Admin::new(routes.clone());
     let configs = optional(admin.topic_config(topic).await);
+    let list = queue_list::Summary::of(&route, &configs);
     // The settings come first, because they explain why the queues of a write-only topic cannot be read.
     if format == Format::Text {
         let settings = configs.iter().map(|(broker, config)| (broker.as_str(), settings_text(config)));
         for (settings, brokers) in super::by_result(settings) {
             output::line(&format!("settings on {brokers}: {settings}"))?;
         }
+        list.iter().flat_map(queue_list::Summary::lines).try_for_each(|line| output::line(&line))?;
     }
     let queues = admin.queue_bounds(topic).await?;
     let message_count = |queue: &QueueBounds| queue.max_offset - queue.min_offset;
     match format {
         Format::Json => queues.iter().try_for_each(|queue| {
             let config = configs.get(&queue.queue.broker_name);
-            output::json(&json!({
+            let mut row = json!({
                 "topic": topic, "broker": queue.queue.broker_name, "queue": queue.queue.queue_id,
                 "min_offset": queue.min_offset, "max_offset": queue.max_offset, "messages": message_count(queue),
                 "type": config.map(message_type), "permission": config.map(permission),
-                "attributes": config.map(|config| &config.attributes),
-            }))
+                "attributes": config.map(|config| without_list_state(config).attributes),
+            });
+            if let Some(list) = &list {
+                row["queue_list"] = list.json();
+            }
+            output::json(&row)
         })?,
         Format::Text => {
             let mut table = table(["BROKER", "QUEUE", "MIN OFFSET", "MAX OFFSET", "MESSAGES"], 1);
@@ -191,9 +202,10 @@ fn settings_text(config: &TopicConfig) -> String {
     format!("type {}, permission {}{}", message_type(config), permission(config), other_attributes(config))
 }
 
-/// Formats the attributes other than the message type, each after a comma.
+/// Formats the attributes other than the message type and the queue list's state, each after a comma.
 fn other_attributes(config: &TopicConfig) -> String {
-    let others = config.attributes.iter().filter(|(key, _)| *key != MESSAGE_TYPE);
+    let others =
+        config.attributes.iter().filter(|(key, _)| *key != MESSAGE_TYPE && !layout::is_state_attribute(key));
     others.map(|(key, value)| format!(", {key}={value}")).collect()
 }
 

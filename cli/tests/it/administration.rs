@@ -85,11 +85,54 @@ fn administration_commands_guard_changes_and_find_the_local_cluster() {
     confirmed_and_scripted_changes_are_made(&shop);
     changes_to_what_custom_resources_manage_warn(&shop);
     type_permission_attributes_and_mode_are_set_and_shown(&shop);
+    a_queue_list_is_stored_used_shown_and_dropped(&shop);
     client_properties_let_the_example_user_consume(&shop);
     local_commands_do_not_look_for_kubernetes(&shop);
     assert_eq!(shop.warnings(&format!("restart shop -n {}", shop.0.name_server())), "");
     up.event("restarted");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+fn a_queue_list_is_stored_used_shown_and_dropped(shop: &Shop) {
+    let list = || shop.json("topic describe ledger")[0]["queue_list"].clone();
+    let queue_of_key = || {
+        let sent = shop.json("produce ledger --body 1 --property __SHARDINGKEY=k").remove(0);
+        json!([sent["broker"], sent["queue"]])
+    };
+    shop.warnings("topic create ledger --queues 2");
+    shop.assert_fails("topic spread ledger", 1, "has no fixed queue list");
+    assert_eq!(queue_of_key(), json!(["shop-broker-1", 1]));
+
+    assert_eq!(shop.warnings("topic create --ordered ledger"), "");
+    assert_eq!(list(), json!({ "queues": "shop-broker-0:2;shop-broker-1:2", "revision": 1, "move": null }));
+    assert_eq!(queue_of_key(), json!(["shop-broker-1", 1]));
+    let again = shop.json("topic create ledger --ordered").remove(0);
+    assert_eq!(
+        [&again["result"], &again["attributes"]],
+        [&json!("exists"), &json!({ "queue.ordered": "true" })]
+    );
+    let (_, shown, _) = shop.run("topic describe ledger");
+    let expected = [
+        "settings on shop-broker-0, shop-broker-1: type NORMAL, permission ReadWrite, queue.ordered=true",
+        "queue list: shop-broker-0:2;shop-broker-1:2 (revision 1)",
+    ];
+    assert_eq!(Vec::from_iter(shown.lines().take(2)), expected);
+
+    shop.warnings("topic create ledger --permission Read");
+    shop.assert_fails("produce ledger --body 1 --property __SHARDINGKEY=k", 1, "after 1 attempts");
+    shop.warnings("topic create ledger --permission ReadWrite");
+
+    let request = shop.json("topic spread ledger")[0]["request"].clone();
+    assert!(request.is_string());
+    assert!(
+        shop.json("topic describe ledger").iter().all(|row| row["attributes"]["queue.spread"] == request)
+    );
+    let note = shop.warnings("topic create ledger --queues 3");
+    assert!(note.contains("takes effect when the operator or gantry up has moved the keys"), "{note}");
+
+    let warning = shop.warnings("topic create ledger --ordered=false");
+    assert!(warning.contains("without its fixed queue list"), "{warning}");
+    testkit::wait::until("the route to lose the list", || list().is_null());
 }
 
 fn reset_to_a_future_time_is_rejected(shop: &Shop) {

@@ -6,15 +6,19 @@ use anyhow::Context;
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use client::admin::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
+use client::broker_groups::broker_groups_with_masters;
 use client::format::count;
 use client::guards::{TopicRisk, topic_change};
 use client::routes::{Route, Routes};
-use client::topic_settings::{MESSAGE_TYPES, PERMISSIONS, RESERVE_TIME, message_type, permission};
+use client::topic_settings::{
+    MESSAGE_TYPES, PERMISSIONS, RESERVE_TIME, list_state, message_type, permission, without_list_state,
+};
+use layout::declared::{self, ORDERED};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::names::{MAX_TOPIC, illegal_character};
 use serde_json::json;
 
-use super::{other_attributes, scope};
+use super::{other_attributes, queue_list, scope};
 use crate::commands::by_result;
 use crate::confirm::Confirm;
 use crate::name_server::{wait_for_route, wait_until_known};
@@ -29,6 +33,7 @@ use crate::{attributes, owners, target, time};
 #[command(after_help = "Examples:
   gantry topic create orders --queues 4
   gantry topic create payments --type FIFO
+  gantry topic create ledger --ordered
   gantry topic create sessions --type LITE --attribute lite.topic.expiration=60
   gantry topic create audit --retention 365d
   # Reject new messages, and let consumers finish
@@ -43,6 +48,10 @@ pub struct Arguments {
     /// The type of messages that gRPC producers may send; a new topic accepts NORMAL
     #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = MESSAGE_TYPES)]
     message_type: Option<String>,
+    /// Gives the topic a fixed queue list, so that scaling and outages do not reorder the messages of a key. The operator
+    /// and gantry up give one to FIFO and LITE topics unless this is false
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    ordered: Option<bool>,
     /// Whether clients may consume and send; a new topic has ReadWrite. Also takes 6, 4 and 2, as mqadmin does
     #[arg(long, ignore_case = true, value_parser = permission_bits())]
     permission: Option<i32>,
@@ -64,6 +73,11 @@ pub async fn run(
     format: Format,
 ) -> anyhow::Result<()> {
     let (admin, topic, update) = (Admin::new(routes.clone()), &arguments.topic, arguments.update()?);
+    // Without a broker group, the first list would differ from the one that producers use when that group is back.
+    let list_groups = match declared::ordered(&update.attributes) {
+        Some(true) => broker_groups_with_masters(routes, &format!("set --ordered for topic {topic}")).await?,
+        Some(false) | None => Vec::new(),
+    };
     let preview = admin.preview_topic(&update, &scope(routes)).await?;
     let mut warnings = risks(topic, &preview);
     if preview.on.iter().any(|on| on.before.as_ref().is_some_and(|before| *before != on.after)) {
@@ -76,6 +90,10 @@ pub async fn run(
     // Best effort: a joining or read-only broker group appears differently in the route, or not at all, and gets its
     // clients later.
     wait_for_route(routes, topic, |route| put.on.iter().all(|on| is_in_route(route, on))).await;
+    if declared::ordered(&update.attributes) == Some(true) {
+        queue_list::ensure(routes, &list_groups, topic).await?;
+    }
+
     match format {
         Format::Text => lines(topic, &put).iter().try_for_each(|line| output::line(line))?,
         Format::Json => {
@@ -84,9 +102,15 @@ pub async fn run(
             output::json(&json!({
                 "topic": topic, "result": result(&put), "brokers": brokers, "without_master": put.without_master,
                 "type": config.and_then(TopicConfig::message_type), "permission": config.map(permission),
-                "attributes": config.map(|config| &config.attributes),
+                "attributes": config.map(|config| without_list_state(config).attributes),
             }))?;
         }
+    }
+    if put.on.iter().any(changes_listed_queue_count) {
+        output::note(&format!(
+            "gantry: the new queue count takes effect when the operator or gantry up has moved the keys; {}",
+            queue_list::how_to_follow(topic)
+        ));
     }
     if !put.without_master.is_empty() {
         output::note(&format!(
@@ -101,8 +125,10 @@ impl Arguments {
     fn update(&self) -> anyhow::Result<TopicUpdate> {
         let kind = self.message_type.as_ref().map(|kind| (MESSAGE_TYPE.to_owned(), kind.to_uppercase()));
         let retention = self.retention.map(|hours| (RESERVE_TIME.to_owned(), hours.to_string()));
-        let attributes =
-            attributes::collect(kind.into_iter().chain(retention).chain(self.attributes.clone()))?;
+        let ordered = self.ordered.map(|ordered| (ORDERED.to_owned(), ordered.to_string()));
+        let attributes = attributes::collect(
+            kind.into_iter().chain(retention).chain(ordered).chain(self.attributes.clone()),
+        )?;
         Ok(TopicUpdate {
             topic: self.topic.clone(),
             queues: self.queues,
@@ -115,7 +141,13 @@ impl Arguments {
 fn risks(topic: &str, preview: &TopicUpdateResult) -> Vec<String> {
     let mut warnings = BTreeSet::new();
     for (before, after) in preview.on.iter().filter_map(|on| Some((on.before.as_ref()?, &on.after))) {
+        if list_state(before).is_some() && !keeps_list(after) {
+            warnings.insert(format!("topic {topic} exists: without its fixed queue list, messages with the same key may go to another queue"));
+        }
         warnings.extend(topic_change(before, after).iter().map(|risk| match risk {
+            TopicRisk::QueueCount { .. } if keeps_list(after) => {
+                format!("topic {topic} exists: with another queue count, all sends pause while its keys move")
+            }
             TopicRisk::LiteTopicsLost | TopicRisk::MessageType { .. } => {
                 format!("topic {topic} exists: {risk}; --type {} restores its type", message_type(before))
             }
@@ -125,9 +157,23 @@ fn risks(topic: &str, preview: &TopicUpdateResult) -> Vec<String> {
     warnings.into_iter().collect()
 }
 
+fn keeps_list(after: &TopicConfig) -> bool {
+    list_state(after).is_some() && declared::ordered(&after.attributes) != Some(false)
+}
+
+fn changes_listed_queue_count(on: &TopicChange) -> bool {
+    keeps_list(&on.after)
+        && on.before.as_ref().is_some_and(|before| before.write_queue_nums != on.after.write_queue_nums)
+}
+
 fn is_in_route(route: &Route, on: &TopicChange) -> bool {
+    if route.list_revision.is_some() && declared::ordered(&on.after.attributes) == Some(false) {
+        return false;
+    }
+    let in_effect =
+        route.list.as_ref().map_or(on.after.write_queue_nums, |list| list.queues_on(&on.broker_name) as i32);
     let queues = route.write.iter().filter(|queue| queue.broker_name == on.broker_name).count();
-    i32::try_from(queues) == Ok(if perm::is_writeable(on.after.perm) { on.after.write_queue_nums } else { 0 })
+    i32::try_from(queues) == Ok(if perm::is_writeable(on.after.perm) { in_effect } else { 0 })
 }
 
 /// Summarizes the result on all brokers in one word.
