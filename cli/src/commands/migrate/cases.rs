@@ -101,6 +101,17 @@ impl Fixture {
         self.with(|w| w.group(side).backlog.as_mut().unwrap().messages = 2)
     }
 
+    /// Gives topic `T` a fixed queue list on one side.
+    fn listed(mut self, side: Side, list: &str) -> Fixture {
+        let current = format!("1/{list}/{list}//").parse().unwrap();
+        let state =
+            layout::LayoutState { group: side.as_str().into(), current, phase: layout::Phase::Stable };
+        let attributes = &mut self.group(side).topics.get_mut("T").unwrap().attributes;
+        attributes.extend(state.attributes());
+        attributes.insert(layout::declared::ORDERED.into(), "true".into());
+        self
+    }
+
     fn orderly(self) -> Fixture {
         let properties = [("PROP_CONSUMEORDERLY".into(), "true".into())].into();
         self.with(|w| w.snapshot.consumers[0].report.as_mut().unwrap().properties = properties)
@@ -325,6 +336,38 @@ fn drain_and_finish_wait_for_every_reader() {
         (fixture, if step.starts_with("quiet") { step } else { "refuse keep…" })
     };
     expect(drain::decide_finish, cases().map(of_finish));
+}
+
+#[test]
+fn a_topic_with_a_fixed_queue_list_moves_back_without_it() {
+    let at = |old, new| {
+        let fixture = joined().topic(Old, "T", old).topic(New, "T", new).listed(New, "new:1");
+        fixture.with(|w| w.options.ordered.insert("T".into()))
+    };
+    let serve = |w: &mut Fixture| {
+        let route = w.snapshot.name_servers[0].routes.get_mut("T").unwrap();
+        route.order_topic_conf = Some("new:1".into());
+        route.queue_layout_revision = Some(1);
+    };
+    expect(
+        |snapshot, options| ordered::decide(snapshot, options, New),
+        [
+            (at(4, 6).with(serve), "quiet 5s, new:1 T=4"),
+            (at(4, 4).with(serve), "new:1 no fixed queue list for T"),
+            (at(4, 4), "quiet 60s, old:1 T=6"),
+        ],
+    );
+
+    let Fixture { snapshot, options } = at(4, 6).with(|w| w.group(Old).topics.clear());
+    let create = Change::Topic(at(4, 6).group(Old).topics["T"].clone()).on(Old, &snapshot.old[0]);
+    assert_eq!(ordered::decide(&snapshot, &options, New), Step::Apply(vec![create]));
+}
+
+#[test]
+fn a_group_outside_a_fixed_queue_list_needs_no_writable_route() {
+    let is_missing =
+        |list| joined().stale(readable()).listed(New, list).snapshot.missing_route(New, 6).is_some();
+    assert_eq!(["new:1", "other:1"].map(is_missing), [true, false]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use layout::declared::{ORDERED, is_gantry_attribute};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::RETRY_PREFIX;
 
@@ -81,7 +82,10 @@ fn definitions(
         // beginning.
         let waits = is_routed && !name.starts_with(RETRY_PREFIX);
         let perm = if waits { topic.perm & !perm::WRITE } else { topic.perm };
-        Change::Topic(TopicConfig { perm, ..(*topic).clone() })
+        // Apache's brokers reject these attributes, and all but one refer to the broker groups of their own cluster.
+        let mut attributes = topic.attributes.clone();
+        attributes.retain(|key, _| !is_gantry_attribute(key) || (key == ORDERED && from == Side::Old));
+        Change::Topic(TopicConfig { perm, attributes, ..(*topic).clone() })
     });
     let groups: BTreeMap<_, _> = snapshot.side(from).iter().rev().flat_map(|group| &group.groups).collect();
     let groups =

@@ -4,11 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use client::topic_settings::list_state;
+use layout::declared::needs_list;
+use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::topic_config::perm;
 use protocol::names::RETRY_PREFIX;
 
 use super::snapshot::{Side, Snapshot, StageOptions};
-use super::step::{Step, abbreviate_list};
+use super::step::{Action, Change, Step, abbreviate_list};
 use super::{copy, drain, join};
 
 /// Producers count as paused after this long without a message. Late messages are still drained afterwards.
@@ -45,7 +48,7 @@ pub fn topics<'a>(snapshot: &'a Snapshot, options: &'a StageOptions) -> BTreeMap
         |description: &'static str| move |topic: &'a String| (topic.as_str(), true, description.to_owned());
     found.extend(
         all()
-            .filter(|(_, topic)| members::is_ordered(topic))
+            .filter(|(_, topic)| needs_list(&topic.attributes, topic.order))
             .map(|(name, _)| name)
             .map(certain("its settings say so")),
     );
@@ -68,8 +71,32 @@ pub fn topics<'a>(snapshot: &'a Snapshot, options: &'a StageOptions) -> BTreeMap
 fn pinned(snapshot: &Snapshot) -> impl Iterator<Item = &String> {
     let routes = snapshot.name_servers.iter().flat_map(|server| &server.routes);
     routes
+        .filter(|(_, route)| route.queue_layout_revision.is_none())
         .filter(|(_, route)| route.order_topic_conf.as_ref().is_some_and(|conf| !conf.is_empty()))
         .map(|(topic, _)| topic)
+}
+
+/// Returns the actions that remove the fixed queue lists which would keep producers on `side`. Apache's name servers serve
+/// none.
+fn remove_lists(snapshot: &Snapshot, options: &StageOptions, side: Side) -> Vec<Action> {
+    let is_served = |topic: &&String| {
+        let mut routes = snapshot.name_servers.iter().filter_map(|server| server.routes.get(*topic));
+        routes.any(|route| route.queue_layout_revision.is_some())
+    };
+
+    let mut actions = Vec::new();
+    for topic in options.ordered.iter().filter(is_served) {
+        for group in snapshot.side(side) {
+            let Some(state) = group.topics.get(topic).and_then(list_state) else { continue };
+            let request = SetQueueLayout {
+                topic: topic.clone(),
+                expected: state.attributes(),
+                ..SetQueueLayout::default()
+            };
+            actions.push(Change::RemoveList(request).on(side, group));
+        }
+    }
+    actions
 }
 
 /// Moves the topics of `--ordered` away from one side. Backlogs must be counted for these topics only.
@@ -98,6 +125,9 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Step {
             "the producers of these topics are paused",
             close,
         );
+    }
+    if let Some(remove) = Step::apply(remove_lists(snapshot, options, from)) {
+        return remove;
     }
     if let Some(open) = Step::apply(copy::set_writable(snapshot, to, true, |_, topic| moves(topic))) {
         let open = join::missing_consumer(snapshot, options, to).map_or(open, Step::Wait);

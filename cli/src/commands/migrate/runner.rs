@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use client::broker::{self, Queue};
-use client::{RequestError, users};
+use client::{RequestError, queue_layouts, users};
 use manifest::units::format_duration;
 
 use super::declare::Manifest;
@@ -135,6 +135,7 @@ impl Runner {
             Change::User(user) => users::create_user(client, user, broker::TIMEOUT).await,
             // Unlike an added entry, a replaced ACL may name topics that cannot exist, as Java brokers allow.
             Change::Acl(acl) => users::set_acl(client, acl, broker::TIMEOUT).await,
+            Change::RemoveList(request) => queue_layouts::set(client, request).await,
             Change::MakeReadOnly => broker::set_config(client, PERMISSION, "4").await,
         }
     }

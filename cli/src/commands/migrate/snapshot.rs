@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use client::topic_settings::list_state;
 use members::backlog::Backlog;
 use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
@@ -153,7 +154,7 @@ impl Snapshot {
                 return Some(format!("{} is not registered with name server {}", group.name, server.address));
             }
             let lacks = |topic: &&TopicConfig| {
-                topic.perm & wanted & !server.permission(group, &topic.topic_name) != 0
+                routed_permission(topic) & wanted & !server.permission(group, &topic.topic_name) != 0
             };
             let topic = &group.topics.values().find(lacks)?.topic_name;
             Some(format!("name server {} does not route topic {topic} to {} yet", server.address, group.name))
@@ -223,6 +224,16 @@ pub fn setting<'a>(settings: &'a Settings, key: &str) -> &'a str {
 /// Returns whether a broker's `brokerPermission` allows writes.
 pub fn is_writable(settings: &Settings) -> bool {
     setting(settings, PERMISSION).parse().map_or(true, perm::is_writeable)
+}
+
+/// Returns the permissions that a route must have for a topic. It may lack those that a fixed queue list does not use.
+fn routed_permission(topic: &TopicConfig) -> i32 {
+    let is_unlisted = list_state(topic).is_some_and(|state| state.listed_queues() == 0);
+    match (is_unlisted, topic.read_queue_nums) {
+        (false, _) => topic.perm,
+        (true, 0) => 0,
+        (true, _) => topic.perm & !perm::WRITE,
+    }
 }
 
 fn external_address(own: &str, settings: &Settings) -> Option<String> {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
+use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
@@ -54,6 +55,8 @@ pub enum Change {
         topic: String,
         queue: i32,
     },
+    /// Removes the fixed queue list of a topic.
+    RemoveList(SetQueueLayout),
     /// Makes a whole broker read-only.
     MakeReadOnly,
 }
@@ -95,6 +98,7 @@ impl Change {
             Change::Offset { group, .. } => ("first offsets of", group),
             Change::User(user) => ("user", &user.username),
             Change::Acl(acl) => ("rights of", &acl.subject),
+            Change::RemoveList(request) => ("no fixed queue list for", &request.topic),
             Change::MakeReadOnly => ("brokerPermission", "4"),
         }
     }
