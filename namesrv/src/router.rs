@@ -19,14 +19,16 @@ use tracing::debug;
 use crate::error::ResponseError;
 use crate::handlers::admin::{brokers, kv_config, settings, topics};
 use crate::handlers::{
-    broker_heartbeat, get_route_info, query_data_version, register_broker, unregister_broker,
+    broker_heartbeat, get_queue_layouts, get_route_info, query_data_version, register_broker, sync_kv_config,
+    unregister_broker,
 };
 use crate::name_server::NameServer;
 use crate::routes::{ConnectionId, UnitTopics};
 
 /// All request codes that the name server supports.
-pub const SUPPORTED_CODES: [RequestCode; 23] = [
+pub const SUPPORTED_CODES: [RequestCode; 25] = [
     RequestCode::GET_ROUTEINFO_BY_TOPIC,
+    RequestCode::GET_QUEUE_LAYOUTS,
     RequestCode::REGISTER_BROKER,
     RequestCode::UNREGISTER_BROKER,
     RequestCode::QUERY_DATA_VERSION,
@@ -47,6 +49,7 @@ pub const SUPPORTED_CODES: [RequestCode; 23] = [
     RequestCode::GET_KV_CONFIG,
     RequestCode::DELETE_KV_CONFIG,
     RequestCode::GET_KVLIST_BY_NAMESPACE,
+    RequestCode::SYNC_KV_CONFIG,
     RequestCode::UPDATE_NAMESRV_CONFIG,
     RequestCode::GET_NAMESRV_CONFIG,
 ];
@@ -91,6 +94,14 @@ impl Router {
         if has_brokers { Ok(()) } else { Err(ResponseError::NoBrokers) }
     }
 
+    /// A route without its order configuration would move keys. A client that gets an error keeps its last route.
+    fn require_order_config(&self) -> Result<(), ResponseError> {
+        if self.server.kv.is_pending() && self.server.live().order_message_enable {
+            return Err(ResponseError::NotReady);
+        }
+        Ok(())
+    }
+
     fn dispatch(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, ResponseError> {
         let server = &*self.server;
         let listener = self.listener.as_deref();
@@ -99,14 +110,16 @@ impl Router {
         Ok(match request.code() {
             RequestCode::GET_ROUTEINFO_BY_TOPIC => {
                 self.require_brokers(peer, now)?;
+                self.require_order_config()?;
                 let (route, dialect) =
-                    get_route_info::handle(server, listener, &decode(request)?, version, now)?;
+                    get_route_info::handle(server, listener, &decode(request)?, &request.header, now)?;
                 Reply::with_body(json::to_vec(&route, dialect))
             }
             RequestCode::REGISTER_BROKER
             | RequestCode::UNREGISTER_BROKER
             | RequestCode::QUERY_DATA_VERSION
             | RequestCode::BROKER_HEARTBEAT
+            | RequestCode::SYNC_KV_CONFIG
                 if !peer.tls.may_act_as_member() =>
             {
                 return Err(ResponseError::NotMember);
@@ -125,11 +138,18 @@ impl Router {
                 let (reply, known) = query_data_version::handle(server, &decode(request)?, &query, now);
                 fields_and_body(reply, known.as_ref())
             }
+            RequestCode::SYNC_KV_CONFIG => Reply::with_body(sync_kv_config::handle(
+                server,
+                peer,
+                &decode(request)?,
+                &decode_body(text)?,
+            )?),
             RequestCode::BROKER_HEARTBEAT => {
                 broker_heartbeat::handle(server, &decode(request)?, now);
                 Reply::default()
             }
 
+            RequestCode::GET_QUEUE_LAYOUTS => body(&get_queue_layouts::handle(server, decode_body(text)?)),
             RequestCode::GET_BROKER_CLUSTER_INFO => body(&brokers::cluster_info(server, listener)),
             RequestCode::GET_BROKER_MEMBER_GROUP => {
                 body(&brokers::member_group(server, listener, &decode(request)?))

@@ -7,13 +7,19 @@
 //! | `routes/unregister.rs` | removes a broker that unregisters, times out or disconnects |
 //! | `routes/limits.rs` | bounds the table |
 //! | `routes/lookup.rs` | builds a topic's route, including the acting master |
+//! | `routes/election.rs` | keeps a group in the routes while it elects a master |
+//! | `routes/queue_lists.rs` | serves the fixed queue list of an ordered topic |
+//! | `routes/go_client.rs` | gives that list to the Go client, which ignores `orderTopicConf` |
 //! | `routes/topics.rs` | admin operations on topics: register, delete, write-protect, list |
 //! | `routes/zone.rs` | filters a route for a client's zone |
 //! | `routes/listener.rs` | translates addresses for an additional listener |
 
+mod election;
+pub mod go_client;
 mod limits;
 mod listener;
 mod lookup;
+mod queue_lists;
 mod register;
 #[cfg(test)]
 mod tests;
@@ -31,6 +37,9 @@ use protocol::bodies::route::{BrokerData, QueueData};
 use protocol::bodies::topic_queue_mapping::TopicQueueMappingInfo;
 use protocol::listeners::ListenerAddresses;
 
+use election::Election;
+use queue_lists::RegisteredList;
+pub use queue_lists::ServedList;
 pub use register::{MasterAddress, RegisterError, Registered, Registration};
 pub use topics::UnitTopics;
 pub use unregister::{RemovedBroker, Unregistered};
@@ -83,7 +92,7 @@ pub struct MinBrokerIdChange {
 #[derive(Debug, Default)]
 pub struct Routes {
     /// Topic -> broker name -> queues.
-    topics: BTreeMap<String, BTreeMap<String, QueueData>>,
+    topics: BTreeMap<String, BTreeMap<String, HostedTopic>>,
     /// Broker name -> members. Every group has at least one member.
     brokers: BTreeMap<String, BrokerData>,
     /// Cluster -> broker names.
@@ -92,8 +101,18 @@ pub struct Routes {
     filter_servers: BTreeMap<BrokerAddress, Vec<String>>,
     /// Topic -> broker name -> static queues.
     static_queues: BTreeMap<String, BTreeMap<String, TopicQueueMappingInfo>>,
+    /// Broker name -> election, for the groups that a scan found without a master.
+    elections: BTreeMap<String, Election>,
     /// An upper bound on the entries of `topics` and `static_queues`.
     route_estimate: usize,
+}
+
+/// A topic on one broker group.
+#[derive(Debug, Default)]
+struct HostedTopic {
+    queues: QueueData,
+    /// Boxed, because most topics have none.
+    list: Option<Box<RegisteredList>>,
 }
 
 /// The state of a registered broker process, apart from its group membership.
@@ -107,6 +126,7 @@ struct LiveBroker {
     /// The previous connection, if the broker registered again on a new one.
     superseded: Option<ConnectionId>,
     ha_addr: String,
+    forwards: bool,
     /// Its addresses for clients of additional listeners.
     listeners: ListenerAddresses,
 }

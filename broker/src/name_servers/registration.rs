@@ -23,6 +23,8 @@ pub(super) struct Registration {
     listeners: Option<String>,
     /// Users who may administer name servers. Sent only by a master.
     administrators: Option<access::Sealed>,
+    /// Whether routes may list this broker as the master during an election.
+    forwards: bool,
 }
 
 /// The fields of a registration that affect every topic. When they change, all topics are registered again.
@@ -56,6 +58,7 @@ impl Registration {
             zone_name: None,
             administrators: self.administrators.as_ref().map(|sealed| Cow::Borrowed(&*sealed.0)),
             listeners: self.listeners.as_deref().map(Cow::Borrowed),
+            forwards: self.forwards.then_some(true),
         }
     }
 }
@@ -89,7 +92,7 @@ impl Registrations {
         let (address, listeners) = addresses(&live.listeners, &self.broker.advertised_address());
         let plain = self.plain(address, live.permission, !0);
         let administrators = self.broker.users.administrators().filter(|_| plain.scope.id == 0);
-        Registration { listeners, administrators, ..plain }
+        Registration { listeners, administrators, forwards: self.broker.failover.is_some(), ..plain }
     }
 
     /// Returns the registration for an external name server, which knows one address per broker; `None` if the broker
@@ -113,6 +116,7 @@ impl Registrations {
             ha_address: self.broker.ha_address(),
             listeners: None,
             administrators: None,
+            forwards: false,
         }
     }
 }

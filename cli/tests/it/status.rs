@@ -64,6 +64,7 @@ impl NameServer {
             zone_name: None,
             listeners: None,
             administrators: None,
+            forwards: None,
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let client = runtime.block_on(async {

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use protocol::bodies::route::TopicRouteData;
+use protocol::header::{Header, language_name};
 use protocol::json::Dialect;
 use protocol::requests::GetRouteInfo;
 
@@ -10,7 +11,7 @@ use crate::config::Live;
 use crate::error::ResponseError;
 use crate::kv_config::ORDER_TOPIC_CONFIG;
 use crate::name_server::NameServer;
-use crate::routes::zone;
+use crate::routes::{ServedList, go_client, zone};
 
 /// Clients of V4_9_4 and later read strict JSON; older Java clients expect fastjson's.
 const STANDARD_JSON_SINCE: i32 = 401;
@@ -28,7 +29,7 @@ pub fn handle(
     server: &NameServer,
     listener: Option<&str>,
     request: &GetRouteInfo<'_>,
-    client_version: i32,
+    header: &Header<'_>,
     now: Instant,
 ) -> Result<(TopicRouteData, Dialect), ResponseError> {
     let live = server.live();
@@ -36,7 +37,7 @@ pub fn handle(
         return Err(ResponseError::NotReady);
     }
 
-    let Some(mut route) = find(server, listener, request, &live) else {
+    let Some((mut route, list)) = find(server, listener, request, &live) else {
         let topic = request.topic.clone().into_owned();
         return Err(if now.saturating_duration_since(server.started) < REGISTRATION_GRACE {
             ResponseError::TopicNotKnownYet(topic)
@@ -45,11 +46,19 @@ pub fn handle(
         });
     };
 
-    if live.order_message_enable {
-        route.order_topic_conf = server.kv.get(ORDER_TOPIC_CONFIG, &request.topic);
+    if let Some(list) = list {
+        list.apply_to(&mut route);
+        if language_name(header.language) == "GO" {
+            go_client::rewrite(&mut route, &list);
+        }
     }
-    let standard = client_version >= STANDARD_JSON_SINCE || request.accept_standard_json_only;
+    let standard = header.version >= STANDARD_JSON_SINCE || request.accept_standard_json_only;
     Ok((route, if standard { Dialect::Standard } else { Dialect::Java }))
+}
+
+/// Returns a topic's order configuration from the KV table, if it is in effect. It replaces the topic's queue list.
+pub(super) fn order_configuration(server: &NameServer, live: &Live, topic: &str) -> Option<String> {
+    live.order_message_enable.then(|| server.kv.get(ORDER_TOPIC_CONFIG, topic)).flatten()
 }
 
 fn find(
@@ -57,17 +66,21 @@ fn find(
     listener: Option<&str>,
     request: &GetRouteInfo<'_>,
     live: &Live,
-) -> Option<TopicRouteData> {
+) -> Option<(TopicRouteData, Option<ServedList>)> {
+    let configured = order_configuration(server, live, &request.topic);
     let routes = server.routes.read();
     let mut route = routes.route(&request.topic, &live.rules)?;
-    if let Some(zone) = wanted_zone(request) {
+    let list = routes.queue_list(&request.topic).filter(|_| configured.is_none());
+    route.order_topic_conf = configured;
+
+    // A key has one queue for the producers of all zones.
+    if let Some(zone) = wanted_zone(request).filter(|_| list.is_none()) {
         zone::keep_zone(&mut route, zone);
     }
-
-    match listener {
-        Some(listener) => routes.route_at(listener, route),
-        None => Some(route),
+    if let Some(listener) = listener {
+        route = routes.route_at(listener, route)?;
     }
+    Some((route, list))
 }
 
 fn is_too_early(live: &Live, started: Instant, now: Instant) -> bool {

@@ -51,6 +51,7 @@ pub fn handle(
         zone_name: request.zone_name.as_deref().map(str::to_owned),
         heartbeat_timeout: timeout_ms.map(|ms| Duration::from_millis(ms.max(0).unsigned_abs())),
         enable_acting_master: request.enable_acting_master,
+        forwards: request.forwards == Some(true),
         connection: ConnectionId(peer.id),
         topics: body.topic_config_serialize_wrapper,
         part: body.gantry_part,

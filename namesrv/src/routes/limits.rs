@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::bodies::topic_queue_mapping::TopicQueueMappingInfo;
 
-use super::{RegisterError, Registration, Routes};
+use super::queue_lists::RegisteredLists;
+use super::{HostedTopic, RegisterError, Registration, Routes};
 
 /// Maximum number of broker processes, of members of all groups, and of groups of all clusters.
 pub(super) const MAX_BROKERS: usize = 4_096;
-/// Maximum number of entries: one for each topic of each broker group, and one for each queue of a static topic.
+/// Maximum number of entries: one for each topic of each broker group, for each run of its queue list, and for each
+/// queue of a static topic.
 const MAX_ROUTES: usize = if cfg!(test) { 10_000 } else { 10_000_000 };
 /// Maximum length of a name or an address. Brokers accept only much shorter topic names.
 const MAX_NAME_BYTES: usize = 1_024;
@@ -42,20 +44,38 @@ impl Routes {
     /// Replaces the estimate with an exact count.
     pub(super) fn count_routes(&mut self) {
         let static_queues = self.static_queues.values().flat_map(BTreeMap::values).map(entries);
-        self.route_estimate = self.topics.values().map(BTreeMap::len).chain(static_queues).sum();
+        let topics = self.topics.values().flat_map(BTreeMap::values).map(|hosted| 1 + runs(hosted));
+        self.route_estimate = topics.chain(static_queues).sum();
     }
 
-    /// Reserves room for `routes`, which are pairs of a topic and a broker group, and for static topics.
+    /// Checks the names in a broker group's queue lists, and returns how many runs the lists add to the table.
+    pub(super) fn check_lists(
+        &self,
+        group: &str,
+        lists: &RegisteredLists<'_>,
+    ) -> Result<usize, RegisterError> {
+        let mut added = 0;
+        for (topic, registered) in lists {
+            check_name(&registered.group)?;
+            registered.list.runs().try_for_each(|run| check_name(&run.group))?;
+            let known = self.topics.get(*topic).and_then(|known| known.get(group));
+            added += registered.list.runs().count().saturating_sub(known.map_or(0, runs));
+        }
+        Ok(added)
+    }
+
+    /// Reserves room for `routes`, which are pairs of a topic and a broker group, for static topics and for queue lists.
     pub(super) fn reserve_routes<'a>(
         &mut self,
         routes: impl ExactSizeIterator<Item = (&'a str, &'a str)> + Clone,
         mappings: &BTreeMap<String, TopicQueueMappingInfo>,
+        added_runs: usize,
     ) -> Result<(), RegisterError> {
         routes.clone().try_for_each(|(topic, _)| check_name(topic))?;
         let mut names = mappings.iter().flat_map(|(topic, it)| [topic, &it.topic, &it.bname, &it.scope]);
         names.try_for_each(|name| check_name(name))?;
 
-        let mut added = routes.len() + mappings.values().map(entries).sum::<usize>();
+        let mut added = routes.len() + added_runs + mappings.values().map(entries).sum::<usize>();
         // An exact count visits the whole table, so it is made only when the estimate reaches the limit.
         if self.route_estimate + added > MAX_ROUTES {
             self.count_routes();
@@ -66,13 +86,17 @@ impl Routes {
                 let known = self.static_queues.get(topic).and_then(|known| known.get(&mapping.bname));
                 entries(mapping).saturating_sub(known.map_or(0, entries))
             });
-            added = new.count() + growth.sum::<usize>();
+            added = new.count() + added_runs + growth.sum::<usize>();
             check("routes", self.route_estimate + added, MAX_ROUTES)?;
         }
 
         self.route_estimate += added;
         Ok(())
     }
+}
+
+fn runs(hosted: &HostedTopic) -> usize {
+    hosted.list.as_ref().map_or(0, |registered| registered.list.runs().count())
 }
 
 fn entries(mapping: &TopicQueueMappingInfo) -> usize {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
+use protocol::bodies::route::{BrokerData, MASTER_ID, TopicRouteData};
 use protocol::bodies::topic_config::perm;
 
-use super::{BrokerAddress, Routes, Rules, has_no_master};
+use super::{BrokerAddress, HostedTopic, Routes, Rules, has_no_master};
 
 /// Prefix of the topics through which the members of a group watch each other. Their routes must show the real ids,
 /// without an acting master.
@@ -23,15 +23,18 @@ impl Routes {
         }
 
         let filter_server_table = self.filter_servers_of(&broker_datas);
-        if rules.support_acting_master && !topic.starts_with(MEMBER_SYNC_PREFIX) {
-            broker_datas.iter_mut().for_each(|group| present_acting_master(group, queues));
+        if !topic.starts_with(MEMBER_SYNC_PREFIX) {
+            broker_datas.iter_mut().for_each(|group| self.present_forwarding_member(group));
+            if rules.support_acting_master {
+                broker_datas.iter_mut().for_each(|group| present_acting_master(group, queues));
+            }
         }
 
         Some(TopicRouteData {
             broker_datas,
             filter_server_table,
             order_topic_conf: None,
-            queue_datas: queues.values().cloned().collect(),
+            queue_datas: queues.values().map(|hosted| hosted.queues.clone()).collect(),
             queue_layout_revision: None,
             topic_queue_mapping_by_broker: self.static_queues.get(topic).cloned(),
         })
@@ -51,11 +54,11 @@ impl Routes {
 
 /// Presents the lowest id as the master (id 0) if the group has none, because clients read from id 0. Applies only if
 /// the topic is read-only; otherwise clients would write to a slave.
-fn present_acting_master(group: &mut BrokerData, queues: &BTreeMap<String, QueueData>) {
+fn present_acting_master(group: &mut BrokerData, queues: &BTreeMap<String, HostedTopic>) {
     if !group.enable_acting_master || !has_no_master(group) {
         return;
     }
-    if queues.get(&group.broker_name).is_none_or(|queues| perm::is_writeable(queues.perm)) {
+    if queues.get(&group.broker_name).is_none_or(|hosted| perm::is_writeable(hosted.queues.perm)) {
         return;
     }
     if let Some((_, acting)) = group.broker_addrs.pop_first() {

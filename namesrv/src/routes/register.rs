@@ -9,8 +9,10 @@ use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData};
 use protocol::bodies::topic_config::{TopicConfig, TopicConfigAndMappingSerializeWrapper, perm};
 use protocol::listeners::ListenerAddresses;
 
+use super::queue_lists::{RegisteredLists, read_lists};
 use super::{
-    BrokerAddress, ConnectionId, DEFAULT_HEARTBEAT_TIMEOUT, LiveBroker, MinBrokerIdChange, Routes, Rules,
+    BrokerAddress, ConnectionId, DEFAULT_HEARTBEAT_TIMEOUT, HostedTopic, LiveBroker, MinBrokerIdChange,
+    Routes, Rules,
 };
 
 /// The content of a broker's registration.
@@ -30,6 +32,8 @@ pub struct Registration {
     pub heartbeat_timeout: Option<Duration>,
     /// Whether it may be an acting master. `None` for brokers that predate the feature.
     pub enable_acting_master: Option<bool>,
+    /// Whether its group elects its master, and it forwards requests to that master.
+    pub forwards: bool,
     /// The connection it registered on. The broker is unregistered when that closes.
     pub connection: ConnectionId,
     /// Its topics.
@@ -93,7 +97,8 @@ impl Routes {
     ///
     /// Topics are taken only from the master, or from the member with the lowest id if the group has no master. In the
     /// latter case they lose write permission if that member is an acting master. If the data version is unchanged,
-    /// known topics are not updated.
+    /// known topics are not updated. During an election, any member adds missing topics and later queue lists, but the
+    /// queues stay as the last master registered them.
     ///
     /// # Errors
     /// [`RegisterError`]. Nothing was changed.
@@ -118,11 +123,18 @@ impl Routes {
         let topics = &registration.topics;
         let routes =
             topics.topic_config_table.values().map(|topic| (&*topic.topic_name, broker_name.as_str()));
-        self.reserve_routes(routes, &topics.topic_queue_mapping_info_map)?;
+        let lists = read_lists(topics.topic_config_table.values());
+        let added_runs = self.check_lists(broker_name, &lists)?;
+        self.reserve_routes(routes, &topics.topic_queue_mapping_info_map, added_runs)?;
 
         self.clusters.entry(address.cluster.clone()).or_default().insert(broker_name.clone());
         let previous_min = self.join_group(&registration);
-        self.apply_topics(&registration, holder.is_none(), rules);
+        if registration.forwards && self.awaits_master(&self.brokers[broker_name]) {
+            self.complete_topics(&registration, lists);
+        } else {
+            // A successor may have registered its data version as a slave, whose topics were ignored.
+            self.apply_topics(&registration, lists, holder.as_ref() != Some(&address.addr), rules);
+        }
         let is_new = self.set_live(&registration, now);
 
         let group = &self.brokers[broker_name];
@@ -185,10 +197,30 @@ impl Routes {
         group.zone_name.clone_from(&registration.zone_name);
         group.broker_addrs.retain(|_, addr| *addr != address.addr);
         group.broker_addrs.insert(*broker_id, address.addr.clone());
+        if *broker_id == MASTER_ID {
+            self.elections.remove(broker_name);
+        }
         previous_min
     }
 
-    fn apply_topics(&mut self, registration: &Registration, is_first: bool, rules: &Rules) {
+    /// Adds what the table lacks. The member may be behind, or have another permission than the next master.
+    fn complete_topics(&mut self, registration: &Registration, mut lists: RegisteredLists<'_>) {
+        let Registration { broker_name, topics, .. } = registration;
+        for topic in topics.topic_config_table.values() {
+            let new = || HostedTopic { queues: queue_data(broker_name, topic, false), list: None };
+            let hosts = self.topics.entry(topic.topic_name.clone()).or_default();
+            let hosted = hosts.entry(broker_name.clone()).or_insert_with(new);
+            hosted.list = hosted.list.take().max(lists.remove(&*topic.topic_name).map(Box::new));
+        }
+    }
+
+    fn apply_topics(
+        &mut self,
+        registration: &Registration,
+        mut lists: RegisteredLists<'_>,
+        is_first: bool,
+        rules: &Rules,
+    ) {
         let Registration { address, broker_name, broker_id, topics, .. } = registration;
         let group = &self.brokers[broker_name];
         let replaces_master = registration.enable_acting_master.is_some()
@@ -207,7 +239,9 @@ impl Routes {
         for topic in topics.topic_config_table.values() {
             let queues = self.topics.entry(topic.topic_name.clone()).or_default();
             if is_changed || !queues.contains_key(broker_name) {
-                queues.insert(broker_name.clone(), queue_data(broker_name, topic, write_protected));
+                let list = lists.remove(&*topic.topic_name).map(Box::new);
+                let hosted = HostedTopic { queues: queue_data(broker_name, topic, write_protected), list };
+                queues.insert(broker_name.clone(), hosted);
             }
         }
         if is_changed {
@@ -261,6 +295,7 @@ impl Routes {
             data_version: registration.topics.data_version,
             connection: registration.connection,
             ha_addr: registration.ha_addr.clone(),
+            forwards: registration.forwards,
             listeners: registration.listeners.clone(),
         };
         self.live.insert(address.clone(), live).is_none()

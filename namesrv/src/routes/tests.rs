@@ -1,3 +1,6 @@
+mod elections;
+mod lists;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -29,6 +32,7 @@ fn broker(name: &str, id: i64, addr: &str) -> Registration {
         zone_name: None,
         heartbeat_timeout: None,
         enable_acting_master: Some(false),
+        forwards: false,
         connection: ConnectionId(addr.bytes().fold(0, |number, byte| number * 256 + u64::from(byte))),
         topics: topics(1, &["T1", "T2"]),
         part: None,

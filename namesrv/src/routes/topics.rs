@@ -7,7 +7,7 @@ use protocol::bodies::route::QueueData;
 use protocol::bodies::topic_config::{perm, topic_sys_flag};
 use protocol::bodies::topic_list::TopicList;
 
-use super::{RegisterError, Routes};
+use super::{HostedTopic, RegisterError, Routes};
 
 /// Selects which topics of a unitized deployment to list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,9 +29,12 @@ impl Routes {
         if queues.is_empty() || queues.iter().any(|queue| !self.brokers.contains_key(&queue.broker_name)) {
             return Ok(());
         }
-        self.reserve_routes(queues.iter().map(|queue| (topic, &*queue.broker_name)), &BTreeMap::new())?;
+        self.reserve_routes(queues.iter().map(|queue| (topic, &*queue.broker_name)), &BTreeMap::new(), 0)?;
         let by_broker = self.topics.entry(topic.to_owned()).or_default();
-        by_broker.extend(queues.into_iter().map(|queue| (queue.broker_name.clone(), queue)));
+        for queue in queues {
+            let hosted = by_broker.entry(queue.broker_name.clone()).or_default();
+            hosted.queues = queue;
+        }
         Ok(())
     }
 
@@ -71,7 +74,7 @@ impl Routes {
     #[must_use]
     pub fn topics_of_cluster(&self, cluster: &str) -> TopicList {
         let Some(names) = self.clusters.get(cluster) else { return TopicList::default() };
-        let here = |queues: &BTreeMap<String, QueueData>| queues.keys().any(|name| names.contains(name));
+        let here = |queues: &BTreeMap<String, HostedTopic>| queues.keys().any(|name| names.contains(name));
         list(self.topics.iter().filter(|(_, queues)| here(queues)).map(|(topic, _)| topic))
     }
 
@@ -96,15 +99,15 @@ impl Routes {
             }
         };
 
-        let first_is_wanted = |queues: &BTreeMap<String, QueueData>| {
-            queues.values().next().is_some_and(|queue| wanted(queue.topic_sys_flag))
+        let first_is_wanted = |queues: &BTreeMap<String, HostedTopic>| {
+            queues.values().next().is_some_and(|hosted| wanted(hosted.queues.topic_sys_flag))
         };
         list(self.topics.iter().filter(|(_, queues)| first_is_wanted(queues)).map(|(topic, _)| topic))
     }
 
     fn change_perm(&mut self, broker_name: &str, change: impl Fn(i32) -> i32) -> usize {
         let queues = self.topics.values_mut().filter_map(|queues| queues.get_mut(broker_name));
-        queues.map(|queue| queue.perm = change(queue.perm)).count()
+        queues.map(|hosted| hosted.queues.perm = change(hosted.queues.perm)).count()
     }
 }
 

@@ -84,9 +84,12 @@ impl Routes {
         self.remove_where(rules, |live| live.connection == connection)
     }
 
-    /// Removes every broker whose heartbeat has timed out.
+    /// Removes every broker whose heartbeat has timed out, and ends the wait for overdue elections.
     pub fn expire(&mut self, rules: &Rules, now: Instant) -> Vec<RemovedBroker> {
-        self.remove_where(rules, |live| now.saturating_duration_since(live.last_seen) > live.timeout)
+        let removed =
+            self.remove_where(rules, |live| now.saturating_duration_since(live.last_seen) > live.timeout);
+        self.time_elections(now);
+        removed
     }
 
     fn remove_where(
@@ -121,6 +124,7 @@ impl Routes {
 
     fn remove_group(&mut self, broker_name: &str) {
         self.brokers.remove(broker_name);
+        self.elections.remove(broker_name);
         self.clusters.retain(|_, names| {
             names.remove(broker_name);
             !names.is_empty()

@@ -11,6 +11,7 @@ use protocol::bodies::broker_member_group::BrokerMemberGroupResponse;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::kv_table::KvTable;
+use protocol::bodies::queue_layout::{ServedLayouts, TopicNames};
 use protocol::bodies::register_broker::{RegisterBrokerBody, body_crc32};
 use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{TopicConfig, TopicConfigSerializeWrapper};
@@ -113,6 +114,7 @@ fn broker(name: &'static str, id: i64, addr: &'static str) -> RegisterBroker<'st
         zone_name: None,
         listeners: None,
         administrators: None,
+        forwards: None,
     }
 }
 
@@ -548,6 +550,58 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
     }
 }
 
+/// Brokers of an earlier version keep no copy, so an upgrade depends on this.
+#[tokio::test]
+async fn no_route_is_served_before_the_order_configuration_arrives_from_a_warm_up_peer() {
+    let old = Server::start("").await;
+    let item = [("namespace", "ORDER_TOPIC_CONFIG"), ("key", "T1"), ("value", "a:4")];
+    send(&old.client().await, RequestCode::PUT_KV_CONFIG, &item).await;
+    let service = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let peers = service.local_addr().unwrap();
+    let new =
+        Server::start(&format!("orderMessageEnable=true\nkvConfigWaitMillis=60000\nwarmUpPeers={peers}\n"))
+            .await;
+
+    let client = new.client().await;
+    register(&client, "a", 0, "a0:1").await;
+    let early = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
+    assert_eq!(code_and_remark(&early), (1, "name server not ready"));
+
+    let relay = async {
+        while let Ok((mut from, _)) = service.accept().await {
+            let mut to = TcpStream::connect(old.addr).await.unwrap();
+            let _ = tokio::io::copy_bidirectional(&mut from, &mut to).await;
+        }
+    };
+    tokio::select! {
+        () = relay => {}
+        () = until(async || route(&client, "T1").await.is_some()) => {}
+    }
+    assert_eq!(route(&client, "T1").await.unwrap().order_topic_conf.as_deref(), Some("a:4"));
+    for server in [old, new] {
+        server.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_broker_that_has_synced_is_notified_of_a_kv_change() {
+    let server = Server::start("").await;
+    let (sender, mut received) = tokio::sync::mpsc::unbounded_channel();
+    let on_request = Some(remoting::OnRequest::new(move |request| _ = sender.send(request.code())));
+    let options = ClientOptions { on_request, ..ClientOptions::default() };
+    let broker = Client::connect(&server.addr.to_string(), options).await.unwrap();
+    let sync =
+        async |digest: &str| send(&broker, RequestCode::SYNC_KV_CONFIG, &[("digest", digest)]).await.body;
+    let digest = protocol::bodies::kv_history::digest(&sync("unknown").await);
+    assert_eq!(sync(&digest).await, "");
+
+    let item = [("namespace", "n"), ("key", "k"), ("value", "v")];
+    send(&server.client().await, RequestCode::PUT_KV_CONFIG, &item).await;
+    until(async || received.try_recv() == Ok(RequestCode::NOTIFY_KV_CONFIG_CHANGED)).await;
+    assert!(sync(&digest).await.ends_with(br#""configTable":{"n":{"k":"v"}}}"#));
+    server.stop().await;
+}
+
 #[tokio::test]
 async fn name_server_becomes_ready_when_its_peers_do_not_respond() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -886,4 +940,34 @@ async fn server_whose_peers_have_no_brokers_or_never_respond_becomes_ready() {
         Server::start(&format!("warmUpMillis=300\nwarmUpKnownBrokersMillis=600000\nwarmUpPeers={peers}\n"))
             .await;
     until(async || starting.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
+}
+
+#[tokio::test]
+async fn a_queue_list_is_served_to_every_zone_unless_an_order_configuration_is_in_effect() {
+    for (is_enabled, conf, revision, groups) in [(false, "a:2;b:2;a:4", Some(7), 1), (true, "a:9", None, 0)] {
+        let server = Server::start(&format!("orderMessageEnable={is_enabled}")).await;
+        let client = server.client().await;
+        let mut body = topics(&["T1", "T2"]);
+        let state = [("queue.layout", "7/a:2+b:2;a:4///"), ("queue.layout.group", "a")];
+        body.topic_config_serialize_wrapper.topic_config_table.get_mut("T1").unwrap().attributes =
+            state.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        call(&client, RequestCode::REGISTER_BROKER, &broker("a", 0, "a0:1"), &body.encode()).await;
+        let entry = [("namespace", "ORDER_TOPIC_CONFIG"), ("key", "T1"), ("value", "a:9")];
+        send(&client, RequestCode::PUT_KV_CONFIG, &entry).await;
+
+        let query = [("topic", "T1"), ("__ZONE_MODE", "true"), ("__ZONE_NAME", "other")];
+        let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &query).await;
+        let route = TopicRouteData::decode(&response.body).unwrap();
+        assert_eq!((route.order_topic_conf.as_deref(), route.queue_layout_revision), (Some(conf), revision));
+        assert_eq!(route.broker_datas.len(), groups);
+
+        let names = TopicNames { topics: ["T1", "T2", "T9"].map(str::to_owned).into() };
+        let response = call(&client, RequestCode::GET_QUEUE_LAYOUTS, &NoFields, &names.encode()).await;
+        let expected = ServedLayouts {
+            overridden: is_enabled.then(|| "T1".to_owned()).into_iter().collect(),
+            revisions: revision.map(|revision| ("T1".to_owned(), revision)).into_iter().collect(),
+        };
+        assert_eq!(ServedLayouts::decode(&response.body).unwrap(), expected);
+        server.stop().await;
+    }
 }

@@ -5,14 +5,16 @@ use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::route::TopicRouteData;
-use protocol::codes::RequestCode;
+use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{Fields, NoFields};
 use testkit::campaign::size;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
+use tests::ledger;
 use tests::relay::Relay;
+use tests::server::Server;
 
 use crate::failover::TOPIC;
 use crate::failover::fault::Fault::*;
@@ -30,6 +32,30 @@ fn a_killed_master_is_replaced_and_routes_name_its_successor() {
         }
         run.verify();
     }
+}
+
+#[test]
+fn an_election_does_not_change_the_writable_queues() {
+    let group = Group::start(&Setup::default());
+    let send = |addr: &str| {
+        let response = ledger::send(&mut Connection::connect(addr).ok()?, TOPIC, 0, 1, 100).ok()?;
+        (response.code == ResponseCode::SUCCESS).then_some(())
+    };
+    until("the topic", || send(&group.broker(0).addr()));
+    wait_for_route(&group);
+    let before = until("a route", || route(&group));
+
+    let master = group.broker(group.wait_healthy());
+    group.quorum.servers.iter().for_each(Server::suspend);
+    master.kill();
+    let during = until("a route without the master", || {
+        route(&group).ok().filter(|route| route.broker_datas[0].broker_addrs.len() < group.members.len())
+    });
+    group.quorum.servers.iter().for_each(Server::resume);
+
+    assert_eq!(during.queue_datas, before.queue_datas);
+    let listed = during.broker_datas[0].broker_addrs.get(&0).expect("producers need a broker 0");
+    until("a send with that route", || send(listed));
 }
 
 /// After an ordinary close, a Java 4.x consumer would wait 30 s for its suspended pulls.
@@ -115,12 +141,15 @@ fn wait_for_route(group: &Group) {
         let id = |member: usize| if member == master { 0 } else { member as i64 + 1 };
         let expected: BTreeMap<i64, String> =
             group.brokers().enumerate().map(|(member, broker)| (id(member), broker.addr())).collect();
-        let ask = |mut talk: Connection| {
-            talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"")
-        };
-        let response = Connection::connect(&group.names.addr()).and_then(ask).map_err(|e| e.to_string())?;
-        let route = TopicRouteData::decode(&response.body).map_err(|_| response.remark.clone())?;
-        let found: Vec<_> = route.broker_datas.into_iter().map(|group| group.broker_addrs).collect();
+        let found: Vec<_> = route(group)?.broker_datas.into_iter().map(|group| group.broker_addrs).collect();
         if found == [expected] { Ok(()) } else { Err(format!("{found:?}, member {master} is the master")) }
     });
+}
+
+fn route(group: &Group) -> Result<TopicRouteData, String> {
+    let ask = |mut talk: Connection| {
+        talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"")
+    };
+    let response = Connection::connect(&group.names.addr()).and_then(ask).map_err(|e| e.to_string())?;
+    TopicRouteData::decode(&response.body).map_err(|_| response.remark.clone())
 }

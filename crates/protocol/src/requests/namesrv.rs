@@ -48,6 +48,8 @@ headers! {
         listeners: Option<Cow<'a, str>> = "gantryListeners",
         /// Gantry extension, from masters: the users who may administer name servers, encrypted.
         administrators: Option<Cow<'a, str>> = "gantryAdministrators",
+        /// Gantry extension: whether its group elects its master, and it forwards requests to that master.
+        forwards: Option<bool> = "gantryForwards",
     }
 
     /// The response to REGISTER_BROKER.
@@ -137,6 +139,12 @@ headers! {
     KvNamespaceReply {
         /// Gantry extension: the body contains all namespaces.
         whole: Option<bool> = "gantryWhole",
+    }
+
+    /// SYNC_KV_CONFIG (19080). The body is empty, or has entries to merge.
+    SyncKvConfig<'a> {
+        /// The digest of the broker's copy. The response has a body only if the name server's digest differs.
+        digest: Cow<'a, str> = "digest",
     }
 
     /// GET_TOPICS_BY_CLUSTER (224).

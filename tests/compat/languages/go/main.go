@@ -1,6 +1,7 @@
 // Checks a cluster with Apache's client for Go.
 //
 // usage: checks NAMESRV [NAME]      all checks at once, or the one of this name
+// or:    checks NAMESRV --lists TOPIC...      prints the queue lists of producers
 package main
 
 import (
@@ -37,6 +38,13 @@ func main() {
 		os.Exit(2)
 	}
 	rlog.SetLogLevel("error")
+	if len(os.Args) > 2 && os.Args[2] == "--lists" {
+		if err := printLists(os.Args[1], os.Args[3:]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	var all sync.WaitGroup
 	var mutex sync.Mutex
 	passed, failed := 0, 0

@@ -1,0 +1,114 @@
+//! Rewrites a route so that `rocketmq-client-go` builds a topic's fixed queue list. It does not decode `orderTopicConf`.
+//!
+//! | The client | Therefore the route has |
+//! |---|---|
+//! | concatenates the write queues of `queueDatas` | one entry for each run of the list |
+//! | concatenates their read queues | a group's read queues in only one entry |
+//! | permutes the entries each time it builds a list | the entries at positions that this leaves unchanged |
+//! | compares routes without their order | the revision in the entries that fill the other positions |
+//! | skips a group without broker 0 | an additional entry in `brokerDatas` |
+//!
+//! The permutation is an in-place sort whose comparison looks only at the indexes, so it depends on the number of entries
+//! and on the Go release. Up to 12 entries are reversed. After each change of the route, the client does this twice for
+//! each producer. A single producer thus ends with the route's order, but uses the reverse for a moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use layout::QueueList;
+use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
+use protocol::bodies::topic_config::perm;
+
+use super::ServedList;
+use super::queue_lists::is_writable;
+
+/// A number of entries, and positions among them that the sort of Go 1.19 to 1.26 does not move. That of Go 1.18 keeps
+/// their order when it runs twice. `tests/compat/languages.rs` checks them with the installed release.
+struct Padding {
+    length: usize,
+    stable: &'static [usize],
+}
+
+const PADDINGS: [Padding; 2] = [
+    Padding { length: 65, stable: &[2, 3, 4, 6, 7, 8, 9, 16, 20, 22, 24, 37, 39, 41, 42, 45, 48, 49] },
+    Padding {
+        length: 127,
+        stable: &[
+            2, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 33, 34, 35, 36, 37, 41,
+            44, 51, 52, 53, 61, 63, 71, 72, 73, 76, 78, 80, 81, 82, 83, 84, 85, 86, 88, 89, 91, 94, 96, 99,
+            102, 103, 104, 105, 109, 111,
+        ],
+    },
+];
+
+/// With more broker groups, a producer's order before the topic had a list depended on its Go release. Only a route with
+/// the same number of entries keeps that order.
+const MAX_PADDED_SEGMENTS: usize = 12;
+
+/// Broker 0 of a group that is down. It has no port, so connecting fails without a lookup or a packet.
+const NO_ADDRESS: &str = "broker-group-is-down";
+
+/// A consumer asks a random entry of `brokerDatas` for the members of its group, and skips the rebalance if that fails.
+/// While a group is down, the others are repeated up to this many entries.
+const MIN_REACHABLE_ENTRIES: usize = 64;
+
+/// Rewrites a route to which the list has been [applied](ServedList::apply_to).
+pub fn rewrite(route: &mut TopicRouteData, served: &ServedList) {
+    route.queue_datas = padded(entries(route, &served.list), served);
+    add_masters(&mut route.broker_datas, &served.list);
+}
+
+/// Returns an entry for each run, and then one for each other group that has read queues.
+fn entries(route: &TopicRouteData, list: &QueueList) -> Vec<QueueData> {
+    let mut unused = BTreeMap::from_iter(route.queue_datas.iter().map(|it| (&*it.broker_name, it.clone())));
+    let perm = if is_writable(route) { perm::WRITE } else { 0 };
+
+    let mut entries = Vec::new();
+    for run in list.runs() {
+        let write_only = || QueueData { broker_name: run.group.clone(), perm, ..QueueData::default() };
+        let entry = unused.remove(&*run.group).unwrap_or_else(write_only);
+        entries.push(QueueData { write_queue_nums: run.queues as i32, ..entry });
+    }
+    entries.extend(unused.into_values().filter(|queues| queues.read_queue_nums > 0));
+    entries
+}
+
+fn padded(entries: Vec<QueueData>, ServedList { revision, list }: &ServedList) -> Vec<QueueData> {
+    let order_matters = list.runs().min() != list.runs().max();
+    if !order_matters || list.segments().len() > MAX_PADDED_SEGMENTS {
+        return entries;
+    }
+    let Some(padding) = PADDINGS.iter().find(|it| entries.len() <= it.stable.len()) else { return entries };
+
+    let filler = QueueData { broker_name: format!("padding-{revision}"), ..QueueData::default() };
+    let mut padded = vec![filler; padding.length];
+    for (position, entry) in padding.stable.iter().zip(entries) {
+        padded[*position] = entry;
+    }
+    padded
+}
+
+/// Puts an entry with a broker 0 in front for each listed group that has none. The client builds its list from the first
+/// entry of a name, but takes addresses from the last. So sends fail at once, and consumers still know slaves as slaves.
+fn add_masters(groups: &mut Vec<BrokerData>, list: &QueueList) {
+    let mut down: BTreeSet<&str> = list.groups();
+    let mut added = Vec::new();
+    for group in groups.iter() {
+        let is_listed = down.remove(&*group.broker_name);
+        if is_listed && !group.broker_addrs.contains_key(&MASTER_ID) {
+            added.extend(
+                group.broker_addrs.values().next().map(|slave| with_master(&group.broker_name, slave)),
+            );
+        }
+    }
+
+    if !down.is_empty() {
+        added.extend(down.into_iter().map(|name| with_master(name, NO_ADDRESS)));
+        added.extend(groups.iter().cycle().take(MIN_REACHABLE_ENTRIES.saturating_sub(groups.len())).cloned());
+    }
+    groups.splice(..0, added);
+}
+
+fn with_master(name: &str, addr: &str) -> BrokerData {
+    let broker_addrs = BTreeMap::from([(MASTER_ID, addr.to_owned())]);
+    BrokerData { broker_addrs, broker_name: name.to_owned(), ..BrokerData::default() }
+}
