@@ -59,6 +59,10 @@ fn adopt_stores(data: &Path, manifest: &Validated) -> Result<(PersistedState, Op
             state.adopt(manifest.cluster(), &name, group);
         }
     }
+    if !manifest.cluster().spec.brokers.group_indexes.is_empty() {
+        // The planner rejects a list that omits a store, and names the remedy.
+        return Ok((state, None));
+    }
     let wanted = usize::try_from(manifest.cluster().spec.brokers.groups).unwrap_or(0);
     let surplus: Vec<String> = groups.iter().skip(wanted).map(u32::to_string).collect();
     let note = (!surplus.is_empty()).then(|| {

@@ -157,6 +157,31 @@ fn static_setting_restarts_the_slave_first() {
 }
 
 #[test]
+fn listed_group_is_replaced_and_its_index_is_not_used_again() {
+    let listing = |index: u32| manifest(1, 1, &format!("{NO_WRITE_GRACE}, groupIndexes: [{index}]"));
+    let place = ClusterDir::new(&listing(3));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
+    place.produce("a", 8);
+    assert_eq!(place.read(8), bodies("a", 8).collect());
+
+    place.edit(&listing(700));
+    assert_eq!(of_member(&up.events_until("as_wanted"), "stopped"), ["dev-broker-3-0"]);
+    place.wait_until_written_to("dev-broker-700");
+    place.produce("b", 8);
+    assert_eq!(place.read(8), bodies("b", 8).collect());
+
+    place.edit(&listing(3));
+    assert_eq!(
+        up.event("edit_refused")["problems"][0],
+        "spec.brokers.groupIndexes: broker group 3 cannot be added, because an index that was removed or skipped is \
+         never used again; list broker group 700, or new indexes from 701"
+    );
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
 fn invalid_edit_is_reported_and_the_cluster_keeps_running() {
     let place = ClusterDir::new(&manifest(1, 1, ""));
     let mut up = Up::start(place.command());

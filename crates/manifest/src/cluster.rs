@@ -138,8 +138,9 @@ pub struct ClusterSpec {
     /// Container image settings.
     #[serde(default)]
     pub image: Image,
-    /// While true, the operator changes nothing in the cluster and its pods keep running. Deleting the cluster still
-    /// works. Default: false. Operator.
+    /// While true, the operator changes nothing in the cluster, except that it reopens a Service that it closed for a
+    /// lost master, and finishes a move of keys that has closed queues. The pods keep running, and deleting the cluster
+    /// still works. Default: false. Operator.
     #[serde(default)]
     pub paused: bool,
     /// Stops all pods. Their volumes are kept. Default: false. Staged.

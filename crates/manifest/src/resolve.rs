@@ -64,6 +64,9 @@ pub struct EffectiveControllers {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EffectiveBrokers {
+    /// The index of each group of a new cluster, in ascending order.
+    #[serde(skip)]
+    pub group_indexes: Vec<u32>,
     /// The broker name of each group, in order.
     pub group_names: Vec<String>,
     pub replicas_per_group: u32,
@@ -152,7 +155,8 @@ fn resolve_brokers(validated: &Validated) -> EffectiveBrokers {
     let brokers = &validated.cluster.spec.brokers;
     let (replication, storage) = (&brokers.replication, &brokers.storage);
     EffectiveBrokers {
-        group_names: (0..brokers.groups.unsigned_abs()).map(|group| group_name(validated, group)).collect(),
+        group_indexes: brokers.initial_indexes().collect(),
+        group_names: brokers.initial_indexes().map(|group| group_name(validated, group)).collect(),
         replicas_per_group: brokers.replicas_per_group.unsigned_abs(),
         slave_read: brokers.slave_read,
         replication_mode: replication.mode,

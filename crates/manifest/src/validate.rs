@@ -234,6 +234,7 @@ fn check_external_name_servers(spec: &ClusterSpec, problems: &mut Problems) {
 
 fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
     let brokers = &cluster.spec.brokers;
+    check_group_indexes(brokers, problems);
     check_mode(brokers, problems);
     check_required_acks(brokers, problems);
     check_group_names(cluster.metadata.name.as_deref().unwrap_or_default(), brokers, problems);
@@ -271,6 +272,23 @@ fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
     check_catch_up(&brokers.replication, problems);
     check_storage(&brokers.storage, problems);
     check_empty_dir_size(brokers, problems);
+}
+
+fn check_group_indexes(brokers: &Brokers, problems: &mut Problems) {
+    let count = brokers.group_indexes.len();
+    if count == 0 {
+        return;
+    }
+    if usize::try_from(brokers.groups) != Ok(count) {
+        let text = format!(
+            "must be {count}, the number of entries in spec.brokers.groupIndexes; to scale, change both"
+        );
+        problems.reject("spec.brokers.groups", brokers.groups, text);
+    }
+    if !brokers.remove.is_empty() {
+        let text = "not with spec.brokers.groupIndexes, which names the broker groups that stay; remove it";
+        problems.reject("spec.brokers.remove", &brokers.remove, text);
+    }
 }
 
 fn check_mode(brokers: &Brokers, problems: &mut Problems) {
@@ -325,7 +343,8 @@ fn check_group_names(cluster: &str, brokers: &Brokers, problems: &mut Problems) 
     }
     // Check the longest name that the template can produce. An invalid cluster name is reported by its own rule.
     let cluster = if is_member_name(cluster) { cluster } else { "c" };
-    let name = crate::resolve::fill_group_name(template, cluster, 63);
+    let highest = brokers.initial_indexes().fold(63, u32::max);
+    let name = crate::resolve::fill_group_name(template, cluster, highest);
     if !is_rocketmq_name(&name, 127) {
         problems.reject(
             path,

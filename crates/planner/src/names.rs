@@ -24,8 +24,7 @@ pub fn format_groups(groups: &[u32]) -> String {
 pub fn members(effective: &Effective) -> Vec<String> {
     let names = Names { cluster: effective.name.clone(), namespace: String::new(), domain: String::new() };
     let name_servers = (0..effective.name_servers.replicas).map(|ordinal| names.name_server(ordinal));
-    let groups = (0..).zip(&effective.brokers.group_names);
-    let brokers = groups.flat_map(|(group, _)| {
+    let brokers = effective.brokers.group_indexes.iter().flat_map(|&group| {
         let members = 0..effective.brokers.replicas_per_group;
         members.map(|ordinal| names.broker(group, ordinal)).collect::<Vec<_>>()
     });

@@ -4,7 +4,7 @@
 //! (rolling restart). `Operator` affects only the operator's behavior. `Staged` starts an operation with several steps.
 //! `Fixed` means immutable. See [`crate::change_class::ChangeClass`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,12 @@ pub struct Brokers {
     /// The number of broker groups, 0 to 64. Default: 2. Staged.
     #[schemars(range(min = 0, max = 64))]
     pub groups: i32,
+    /// The indexes of the broker groups, each 0 to 999, as many as `groups`; not with `remove`. A broker group that is
+    /// not listed is drained and removed. A new index must be higher than all that the cluster has had. Default: the
+    /// operator numbers them, from 0. Staged.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(range(min = 0, max = 999)), extend("x-kubernetes-list-type" = "set"))]
+    pub group_indexes: Vec<i32>,
     /// Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged.
     #[schemars(range(min = 1, max = 5))]
     pub replicas_per_group: i32,
@@ -154,10 +160,35 @@ pub struct FencedMember {
     pub ordinal: i32,
 }
 
+impl Brokers {
+    /// The highest index of a broker group.
+    pub const MAX_GROUP_INDEX: i32 = 999;
+
+    /// Returns `groupIndexes`, or `None` if the operator numbers the broker groups.
+    pub fn listed_indexes(&self) -> Option<BTreeSet<u32>> {
+        let listed = self.group_indexes.iter().map(|index| index.unsigned_abs());
+        (!self.group_indexes.is_empty()).then(|| listed.collect())
+    }
+
+    /// Returns the indexes of a new cluster's broker groups, in ascending order. Omits those that are out of range,
+    /// because validation calls this too.
+    pub fn initial_indexes(&self) -> impl Iterator<Item = u32> + Clone {
+        let exists = |index: &i32| {
+            if self.group_indexes.is_empty() {
+                *index < self.groups
+            } else {
+                self.group_indexes.contains(index)
+            }
+        };
+        (0..=Self::MAX_GROUP_INDEX).filter(exists).map(i32::unsigned_abs)
+    }
+}
+
 impl Default for Brokers {
     fn default() -> Self {
         Brokers {
             groups: 2,
+            group_indexes: Vec::new(),
             replicas_per_group: 2,
             remove: Vec::new(),
             group_name_template: "{cluster}-broker-{group}".to_owned(),

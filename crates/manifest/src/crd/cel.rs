@@ -225,6 +225,18 @@ pub(crate) fn rules() -> Vec<Rule> {
         ),
         rule(
             "spec.brokers",
+            ".groups",
+            "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || self.groupIndexes.size() == self.groups",
+            "must be the number of entries in groupIndexes; to scale, change both",
+        ),
+        rule(
+            "spec.brokers",
+            ".remove",
+            "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0",
+            "not with groupIndexes, which names the broker groups that stay; remove it",
+        ),
+        rule(
+            "spec.brokers",
             ".replication.mode",
             "self.replication.mode != 'Sync' || self.replicasPerGroup >= 2",
             "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async",

@@ -262,7 +262,7 @@ fn check_node_ports(spec: &ClusterSpec, problems: &mut Problems) {
             continue;
         };
         let path = format!("spec.listeners[{index}].nodePort.base");
-        let ports = (0..spec.brokers.groups).flat_map(|group| {
+        let ports = spec.brokers.initial_indexes().map(u32::cast_signed).flat_map(|group| {
             (0..spec.brokers.replicas_per_group).map(move |ordinal| base + 10 * group + ordinal)
         });
         for port in ports {
@@ -311,7 +311,7 @@ fn check_placeholders(path: &str, template: &str, problems: &mut Problems) {
 }
 
 fn check_port_template(path: &str, template: &str, brokers: &Brokers, problems: &mut Problems) {
-    for group in 0..brokers.groups.max(1) {
+    for group in brokers.initial_indexes().chain((brokers.groups < 1).then_some(0)) {
         for ordinal in 0..brokers.replicas_per_group {
             let text =
                 template.replace("{group}", &group.to_string()).replace("{ordinal}", &ordinal.to_string());

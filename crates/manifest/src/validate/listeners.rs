@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{ClusterSpec, Listener, ListenerType};
+use crate::cluster::{Brokers, ClusterSpec, Listener, ListenerType};
 use crate::problem::Problems;
 
 /// Ports reserved for replication, health checks and administration.
@@ -16,7 +16,6 @@ const HEALTH_PORT: i32 = 5557;
 /// ports, `HEALTH_STEP` for health and admin ports.
 const CLIENT_STEP: i32 = 4;
 const HEALTH_STEP: i32 = 2;
-const MAX_GROUP_INDEX: i32 = 999;
 const REPLICATION_PORT: i32 = 10912;
 const MAX_PORT: i32 = 65_535;
 /// The default name server port of the first listener. Each further listener gets the next port.
@@ -114,12 +113,12 @@ pub fn has_secure_port(spec: &ClusterSpec) -> bool {
     // both sides of this one are outside it.
     let distance = on_host.port.abs_diff(REPLICATION_PORT + 1);
     let step = CLIENT_STEP.unsigned_abs();
-    !distance.is_multiple_of(step) || distance > step * MAX_GROUP_INDEX.unsigned_abs()
+    !distance.is_multiple_of(step) || distance > step * Brokers::MAX_GROUP_INDEX.unsigned_abs()
 }
 
 /// Returns whether, on the host network, `port` could make two groups on one node collide, or exceed 65535.
 fn conflicts_on_host(port: i32) -> bool {
-    let groups = || 0..=MAX_GROUP_INDEX;
+    let groups = || 0..=Brokers::MAX_GROUP_INDEX;
     let others = groups().flat_map(|group| {
         let health = HEALTH_PORT + HEALTH_STEP * group;
         [REPLICATION_PORT + CLIENT_STEP * group, health, health + 1]

@@ -352,6 +352,53 @@ fn invalid_cluster_settings_are_rejected() {
 }
 
 #[test]
+fn invalid_group_indexes_are_rejected() {
+    check(&[
+        (
+            brokers("groupIndexes: [0, 1, 3]"),
+            &[
+                "spec.brokers.groups: 2: must be 3, the number of entries in spec.brokers.groupIndexes; to scale, change both",
+            ],
+        ),
+        (
+            brokers("groupIndexes: [-1, 1000]"),
+            &[
+                "spec.brokers.groupIndexes[0]: -1: must be between 0 and 999",
+                // This line is spurious: the schema check replaces an invalid entry with 0.
+                "spec.brokers.groupIndexes[1]: 0: appears twice in the list; its value must be unique",
+                "spec.brokers.groupIndexes[1]: 1000: must be between 0 and 999",
+            ],
+        ),
+        (
+            brokers("groupIndexes: [3, 3]"),
+            &["spec.brokers.groupIndexes[1]: 3: appears twice in the list; its value must be unique"],
+        ),
+    ]);
+}
+
+#[test]
+fn ports_are_checked_for_the_listed_groups() {
+    for (listener, expected) in [
+        ("type: NodePort, nodePort: { base: 60000 }", "a broker would have port 69000"),
+        (
+            "type: Template, advertised: { hostTemplate: mq, portTemplate: '30{group}{ordinal}' }",
+            "broker group 900 would get 309000",
+        ),
+    ] {
+        let load = |index: u32| {
+            manifest::load(&format!(
+                "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: dev }}, spec: {{ \
+                 brokers: {{ groupIndexes: [0, {index}], storage: {{ size: 1Gi }} }}, listeners: [\
+                 {{ name: internal, type: PodService, port: 10911 }}, {{ name: out, port: 20911, {listener} }}] }} }}"
+            ))
+        };
+        load(9).unwrap();
+        let error = load(900).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn invalid_broker_settings_are_rejected() {
     check(&[
         (brokers("groups: -1"), &["spec.brokers.groups: -1: must be between 0 and 64"]),

@@ -76,6 +76,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
             version: "0.1.0".to_owned(),
             name_servers: EffectiveNameServers { replicas: 3, config: BTreeMap::new() },
             brokers: EffectiveBrokers {
+                group_indexes: vec![0, 1],
                 group_names: vec!["dev-broker-0".to_owned(), "dev-broker-1".to_owned()],
                 replicas_per_group: 2,
                 slave_read: true,
@@ -113,6 +114,7 @@ fn every_supported_field_reaches_the_effective_manifest() {
             version: "0.1.0".to_owned(),
             name_servers: EffectiveNameServers { replicas: 1, config: BTreeMap::new() },
             brokers: EffectiveBrokers {
+                group_indexes: vec![0, 1],
                 group_names: vec!["orders_0".to_owned(), "orders_1".to_owned()],
                 replicas_per_group: 3,
                 slave_read: false,

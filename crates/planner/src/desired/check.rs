@@ -7,9 +7,11 @@ use manifest::versions::{ALLOWED_JUMPS, can_jump, rollback_problem};
 use crate::desired::Desired;
 use crate::desired::topology::VolumeTemplate;
 use crate::labels::{ADOPT, CLUSTER_UID};
+use crate::names::format_groups;
 use crate::object::Kind;
 use crate::observed::ObservedPvc;
 use crate::observed::members::{ObservedGroup, ObservedMembers, child};
+use crate::plan::groups::Records;
 use crate::plan::mqtt_home;
 use crate::plan::volumes::{self, for_controller_storage};
 use crate::step::Waiting;
@@ -22,9 +24,10 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
     let invalid = desired.validated.problems_on_kubernetes().iter();
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
     problems.extend(unknown_groups(desired, members));
+    problems.extend(retired_groups(desired, members));
     problems.extend(mqtt_home::check(desired, members));
     problems.extend(foreign_volumes(desired, members));
-    problems.extend(surplus_volumes(desired, members));
+    problems.extend(unlisted_volumes(desired, members).or_else(|| surplus_volumes(desired, members)));
     problems.extend(broker_storage_conflict(desired, members));
     problems.extend(controller_storage_conflict(desired, members));
     problems
@@ -76,6 +79,36 @@ fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> 
             Waiting::blocked("UnknownGroupIndex", text)
         })
         .collect()
+}
+
+/// Rejects listed indexes that would bring back a removed group.
+fn retired_groups(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let listed = desired.spec().brokers.listed_indexes()?;
+    let records = Records::read(&desired.observed.cluster.status.brokers);
+
+    // If the status was lost, volumes without the group's other objects are the only trace of a removal.
+    let is_retained = |index: u32| {
+        members.groups.get(&index).is_some_and(|group| group.may_have_data() && group.workload.set.is_none())
+            && !records.groups.contains_key(&index)
+            && child(desired, Kind::ConfigMap, &desired.names.live_config(index)).is_none()
+            && !is_new_cluster(desired, members)
+    };
+    let retired: Vec<u32> =
+        listed.into_iter().filter(|index| records.is_retired(*index) || is_retained(*index)).collect();
+    if retired.is_empty() {
+        return None;
+    }
+
+    let next = members.groups_with_data().map(|index| index + 1).fold(records.next, u32::max);
+    let existing: Vec<u32> =
+        records.groups.keys().copied().filter(|index| !records.is_retired(*index)).collect();
+    let existing = if existing.is_empty() { "the running ones".to_owned() } else { format_groups(&existing) };
+    let text = format!(
+        "spec.brokers.groupIndexes: {} cannot be added, because an index that was removed or skipped is never used \
+         again; list {existing}, or new indexes from {next}",
+        format_groups(&retired),
+    );
+    Some(Waiting::blocked("InvalidSpec", text))
 }
 
 /// Rejects PVCs left by an earlier cluster of the same name, unless the adopt annotation names that cluster or it is
@@ -148,6 +181,7 @@ pub(crate) fn predecessor_uid<'a>(desired: &Desired, members: &'a ObservedMember
         && earlier.all(|other| other == uid)
         && claims(members).all(|claim| !claim.deleting && !claim.lost)
         && i32::try_from(stored().count()) == Ok(desired.spec().brokers.groups)
+        && unlisted_volumes(desired, members).is_none()
         && stored().all(is_complete);
     same.then_some(uid.as_str())
 }
@@ -157,6 +191,20 @@ fn is_new_cluster(desired: &Desired, members: &ObservedMembers) -> bool {
     let recorded = &desired.observed.cluster.status.brokers;
     let runs = members.groups.values().any(|group| group.workload.set.is_some());
     recorded.group_statuses.is_empty() && recorded.next_group_index == 0 && !runs
+}
+
+/// Rejects a new cluster whose `groupIndexes` omits existing volumes, which may hold unread messages.
+fn unlisted_volumes(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
+    let listed = desired.spec().brokers.listed_indexes().filter(|_| is_new_cluster(desired, members))?;
+    let unlisted: Vec<u32> = members.groups_with_data().filter(|index| !listed.contains(index)).collect();
+    (!unlisted.is_empty()).then(|| {
+        let text = format!(
+            "there are volume claims of {}, which spec.brokers.groupIndexes omits: list them, and take them out \
+             again once they run, so that they are drained first; or delete the claims of empty broker groups",
+            format_groups(&unlisted),
+        );
+        Waiting::blocked("NameCollision", text)
+    })
 }
 
 /// Rejects a new cluster with fewer groups than its existing volumes. It must adopt them all, because there is no

@@ -129,12 +129,12 @@ impl Topology {
             volume: VolumeTemplate::of(&desired.spec().brokers.storage),
         };
 
-        let groups = 0..u32::try_from(desired.effective.brokers.group_names.len()).unwrap_or(0);
+        let groups = desired.spec().brokers.initial_indexes();
         let name_servers = desired.effective.name_servers.replicas;
         let controllers = desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect());
 
         Topology {
-            mqtt_home: mqtt_home::decide(desired, &Records::initial(groups.end)),
+            mqtt_home: mqtt_home::decide(desired, &Records::initial(groups.clone())),
             archive: decide_record(desired, groups.clone()),
             controllers: controllers.map(|(wanted, spec)| ControllerTopology {
                 replicas: wanted.replicas,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use manifest::Validated;
-use manifest::cluster::Archive;
+use manifest::cluster::{Archive, Brokers};
 use manifest::units::format_duration;
 
 /// Describes each consequence of an edit that an administrator should approve.
@@ -62,15 +62,28 @@ pub fn approvals(before: &Validated, after: &Validated) -> Vec<String> {
         ));
     }
 
-    if new_spec.brokers.groups < old_spec.brokers.groups {
-        found.push(
-            "spec.brokers.groups is lowered: the archived messages of a removed broker group can be restored, but not \
+    if let Some(edit) = removes_groups(&old_spec.brokers, &new_spec.brokers) {
+        found.push(format!(
+            "{edit}: the archived messages of a removed broker group can be restored, but not \
              consumed; a standby removes a broker group 10 minutes after the primary"
-                .to_owned(),
-        );
+        ));
     }
 
     found
+}
+
+fn removes_groups(old: &Brokers, new: &Brokers) -> Option<&'static str> {
+    if new.groups < old.groups {
+        return Some("spec.brokers.groups is lowered");
+    }
+    let listed = new.listed_indexes()?;
+    let edit = if old.group_indexes.is_empty() {
+        // The old manifest does not show which indexes the cluster has.
+        "spec.brokers.groupIndexes may omit a broker group"
+    } else {
+        "spec.brokers.groupIndexes omits a broker group"
+    };
+    old.initial_indexes().any(|index| !listed.contains(&index)).then_some(edit)
 }
 
 fn stops_writes(old: Option<&Archive>, new: &Archive) -> Option<String> {
@@ -130,6 +143,14 @@ mod tests {
             let subjects: Vec<&str> = found.iter().filter_map(|text| text.split(": ").next()).collect();
             assert_eq!(subjects.join("; "), expected, "{before} -> {after}");
         }
+    }
+
+    #[test]
+    fn replaced_index_counts_as_a_removal() {
+        let listing = |indexes: &[i32]| Brokers { group_indexes: indexes.to_vec(), ..Brokers::default() };
+        let removes = |old: &[i32], new: &[i32]| removes_groups(&listing(old), &listing(new)).is_some();
+        assert!(removes(&[0, 1], &[0, 2]) && removes(&[], &[0, 2]));
+        assert!(!removes(&[], &[1, 0]) && !removes(&[0, 2], &[]));
     }
 
     #[test]

@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::ScaleInPolicy;
 use manifest::cluster::status::{BrokersStatus, GroupState};
+use manifest::cluster::{Brokers, ScaleInPolicy};
 
 use super::mqtt_home;
 use crate::step::Waiting;
 
-const MAX_GROUP_INDEX: u32 = 999;
+const MAX_GROUP_INDEX: u32 = Brokers::MAX_GROUP_INDEX.unsigned_abs();
 
 /// The recorded state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,9 +40,24 @@ impl Records {
     }
 
     /// Returns the records of a new cluster. Its groups have no metadata to copy, so they start as active.
-    pub(crate) fn initial(count: u32) -> Records {
-        let all = (0..count).map(|index| (index, Record { state: GroupState::Active, since: None }));
-        Records { groups: all.collect(), next: count }
+    pub(crate) fn initial(indexes: impl Iterator<Item = u32>) -> Records {
+        let mut records = Records::default();
+        for index in indexes {
+            records.create(index, GroupState::Active);
+        }
+        records
+    }
+
+    /// Whether no group can have this index any more, because it was removed or skipped. Volumes, the archive, the
+    /// controllers and clients may all have state under a removed group's name, and the MQTT home group is found by
+    /// the order of indexes.
+    pub(crate) fn is_retired(&self, index: u32) -> bool {
+        self.groups.get(&index).map_or(index < self.next, |record| record.state == GroupState::Removing)
+    }
+
+    fn create(&mut self, index: u32, state: GroupState) {
+        self.groups.insert(index, Record { state, since: None });
+        self.next = self.next.max(index + 1);
     }
 
     /// Returns the indexes of the groups in `state`, in ascending order.
@@ -55,6 +70,8 @@ impl Records {
 pub(crate) struct Input<'a> {
     /// Desired number of groups.
     pub(crate) wanted: u32,
+    /// Their indexes, if the manifest determines them (`spec.brokers.groupIndexes`).
+    pub(crate) listed: Option<BTreeSet<u32>>,
     /// Indexes to remove first (`spec.brokers.remove`).
     pub(crate) remove: &'a [i32],
     pub(crate) policy: ScaleInPolicy,
@@ -78,17 +95,37 @@ pub(crate) struct Input<'a> {
     pub(crate) now: Timestamp,
 }
 
+impl Input<'_> {
+    fn lists(&self, index: u32) -> bool {
+        self.listed.as_ref().is_some_and(|listed| listed.contains(&index))
+    }
+
+    fn omits(&self, index: u32) -> bool {
+        self.listed.is_some() && !self.lists(index)
+    }
+}
+
+/// Returns the edit of the manifest that keeps a group which it removes.
+pub(super) fn how_to_keep(has_list: bool, without_list: &'static str) -> &'static str {
+    if has_list { "list it in spec.brokers.groupIndexes again" } else { without_list }
+}
+
 /// Returns the next records, and the reasons why a change cannot proceed.
 pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let mut records = recover_records(input);
     let mut waiting = Vec::new();
     advance(input, &mut records);
 
-    let staying = records.in_state(GroupState::Joining).chain(records.in_state(GroupState::Active)).count();
-    let staying = u32::try_from(staying).unwrap_or(u32::MAX);
-    let missing = input.wanted.saturating_sub(staying);
-    let surplus = staying.saturating_sub(input.wanted);
-    add(input, missing, &mut records, &mut waiting);
+    let staying = records.in_state(GroupState::Joining).chain(records.in_state(GroupState::Active));
+    let surplus = if let Some(listed) = &input.listed {
+        let unlisted = staying.filter(|index| !listed.contains(index)).count();
+        add_listed(input, listed, &mut records);
+        u32::try_from(unlisted).unwrap_or(u32::MAX)
+    } else {
+        let staying = u32::try_from(staying.count()).unwrap_or(u32::MAX);
+        add(input, input.wanted.saturating_sub(staying), &mut records, &mut waiting);
+        staying.saturating_sub(input.wanted)
+    };
     remove_surplus(input, surplus, &mut records, &mut waiting);
 
     (records, waiting)
@@ -107,7 +144,7 @@ fn recover_records(input: &Input) -> Records {
         // A new cluster adopts the volumes of its predecessor.
         let wanted = usize::try_from(input.wanted).unwrap_or(usize::MAX);
         for index in &input.stored {
-            if records.groups.len() < wanted {
+            if input.listed.as_ref().map_or(records.groups.len() < wanted, |listed| listed.contains(index)) {
                 records.groups.entry(*index).or_insert(Record { state: GroupState::Active, since: None });
             }
         }
@@ -125,8 +162,23 @@ fn advance(input: &Input, records: &mut Records) {
     for (index, record) in &mut records.groups {
         match record.state {
             GroupState::Joining if input.joined.contains(index) => record.state = GroupState::Active,
+            // This precedes the end of the drain, after which the index could not be used again.
+            GroupState::Draining if input.lists(*index) => {
+                *record = Record { state: GroupState::Active, since: None };
+            }
             GroupState::Draining if input.drained.contains(index) => record.state = GroupState::Removing,
             _ => {}
+        }
+    }
+}
+
+/// Adds the listed groups that do not exist. The manifest check reports those that cannot be added.
+fn add_listed(input: &Input, listed: &BTreeSet<u32>, records: &mut Records) {
+    let state = if records.groups.is_empty() { GroupState::Active } else { GroupState::Joining };
+    for index in listed {
+        let is_used = input.recorded.is_retired(*index) || input.stored.contains(index);
+        if !is_used && !records.groups.contains_key(index) {
+            records.create(*index, state);
         }
     }
 }
@@ -143,7 +195,7 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
 
     for _ in 0..missing {
         if records.next == 0 && !has_others {
-            *records = Records::initial(input.wanted);
+            *records = Records::initial(0..input.wanted);
             return;
         }
         if records.next > MAX_GROUP_INDEX {
@@ -158,20 +210,21 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
         }
 
         let state = if has_others { GroupState::Joining } else { GroupState::Active };
-        records.groups.insert(records.next, Record { state, since: None });
-        records.next += 1;
+        records.create(records.next, state);
     }
 }
 
 /// Removes `surplus` groups: first those in `remove`, then joining ones, then the highest indexes, and the MQTT home
-/// group last. One writable group always remains.
+/// group last. Listed groups and one writable group always remain.
 fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
     if surplus == 0 {
         return;
     }
     if input.policy == ScaleInPolicy::Refuse {
-        let text = "spec.brokers.scaleIn.policy is Refuse: no broker group is removed; raise \
-                    spec.brokers.groups again, or set Drain";
+        let remedy = how_to_keep(input.listed.is_some(), "raise spec.brokers.groups again");
+        let text = format!(
+            "spec.brokers.scaleIn.policy is Refuse: no broker group is removed; {remedy}, or set Drain"
+        );
         waiting.push(Waiting::blocked("Refused", text));
         return;
     }
@@ -181,17 +234,21 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         .groups
         .iter()
         .filter(|(_, record)| matches!(record.state, GroupState::Joining | GroupState::Active))
+        .filter(|(index, _)| !input.lists(**index))
         .map(|(index, record)| {
             (named(*index), input.mqtt_home != Some(*index), record.state == GroupState::Joining, *index)
         })
         .collect();
     candidates.sort();
 
+    let was_active = |index: u32| input.recorded.in_state(GroupState::Active).any(|active| active == index);
+    let replacement = input.listed.iter().flatten().find(|index| !was_active(**index));
+
     for (_, _, joining, index) in
         candidates.into_iter().rev().take(usize::try_from(surplus).unwrap_or(usize::MAX))
     {
         let active = records.in_state(GroupState::Active).count();
-        if !joining && active <= 1 {
+        if !joining && active <= 1 && replacement.is_none() {
             let text = "the last broker group that accepts messages stays; set spec.brokers.groups to 1, \
                         or spec.stopped to true";
             waiting.push(Waiting::blocked("LastWritableGroup", text));
@@ -199,12 +256,20 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         }
 
         if input.protected == Some(index) {
-            let why = mqtt_home::refusal("take it out of spec.brokers.remove");
+            let remedy = how_to_keep(input.listed.is_some(), "take it out of spec.brokers.remove");
+            let why = mqtt_home::refusal(remedy);
             waiting.push(Waiting::blocked(mqtt_home::REASON, format!("broker group {index}: {why}")));
             continue;
         }
 
-        let stays = |other: u32| other != index && input.writable.contains(&other);
+        if !joining && let Some(replacement) = replacement {
+            let message =
+                format!("broker group {index} is removed once broker group {replacement} has joined");
+            waiting.push(Waiting::pending("ScalingIn", message));
+            continue;
+        }
+
+        let stays = |other: u32| other != index && !input.omits(other) && input.writable.contains(&other);
         if !joining && !records.in_state(GroupState::Active).any(stays) {
             let message =
                 format!("broker group {index} is removed once another broker group accepts messages");
@@ -237,6 +302,7 @@ mod tests {
     fn input(wanted: u32, states: &[(u32, GroupState)], next: u32) -> Input<'static> {
         Input {
             wanted,
+            listed: None,
             remove: &[],
             policy: ScaleInPolicy::Drain,
             recorded: records(states, next),
@@ -256,6 +322,105 @@ mod tests {
         let (records, waiting) = decide(input);
         let groups = records.groups.iter().map(|(index, record)| (*index, record.state)).collect();
         (groups, records.next, waiting.iter().map(|waiting| waiting.reason).collect())
+    }
+
+    fn listing(listed: &[u32], states: &[(u32, GroupState)], next: u32) -> Input<'static> {
+        let wanted = u32::try_from(listed.len()).unwrap();
+        Input { listed: Some(listed.iter().copied().collect()), ..input(wanted, states, next) }
+    }
+
+    #[test]
+    fn listed_indexes_determine_the_groups() {
+        let one = [(0, Active)];
+        let two = [(0, Active), (1, Active)];
+        let three = [(0, Active), (1, Active), (5, Active)];
+        let joining = [(0, Active), (1, Active), (5, Joining)];
+        let draining = [(0, Active), (1, Draining)];
+        let removing = [(0, Active), (1, Removing)];
+        let cases = [
+            ("a new cluster", listing(&[5, 0, 1], &[], 0), three.to_vec(), 6, vec![]),
+            ("the existing groups are listed", listing(&[0, 1, 5], &three, 8), three.to_vec(), 8, vec![]),
+            ("a replacement joins first", listing(&[0, 5], &two, 2), joining.to_vec(), 6, vec!["ScalingIn"]),
+            (
+                "then the unlisted group drains",
+                listing(&[0, 5], &three, 6),
+                vec![(0, Active), (1, Draining), (5, Active)],
+                6,
+                vec![],
+            ),
+            (
+                "the only group is replaced",
+                listing(&[1], &one, 1),
+                vec![(0, Active), (1, Joining)],
+                2,
+                vec!["ScalingIn"],
+            ),
+            (
+                "no drain while only unlisted groups are writable",
+                Input { writable: BTreeSet::from([0, 1]), ..listing(&[5], &three, 6) },
+                three.to_vec(),
+                6,
+                vec!["ScalingIn"],
+            ),
+            (
+                "an unlisted joining group is removed at once",
+                listing(&[0, 6], &joining, 6),
+                vec![(0, Active), (1, Active), (5, Removing), (6, Joining)],
+                7,
+                vec!["ScalingIn"],
+            ),
+            (
+                "listing cancels a drain, even a complete one",
+                Input { drained: BTreeSet::from([1]), ..listing(&[0, 1], &draining, 2) },
+                two.to_vec(),
+                2,
+                vec![],
+            ),
+            (
+                "another index cancels no drain",
+                listing(&[0, 2], &draining, 2),
+                vec![(0, Active), (1, Draining), (2, Joining)],
+                3,
+                vec![],
+            ),
+            ("a removal is not cancelled", listing(&[0, 1], &removing, 2), removing.to_vec(), 2, vec![]),
+            ("a removed group does not return", listing(&[0, 1], &one, 2), one.to_vec(), 2, vec![]),
+            (
+                "unrecorded volumes are not used",
+                Input { stored: BTreeSet::from([4]), ..listing(&[0, 4], &one, 1) },
+                one.to_vec(),
+                5,
+                vec![],
+            ),
+            (
+                "policy Refuse blocks the drain",
+                Input { policy: ScaleInPolicy::Refuse, ..listing(&[1], &two, 2) },
+                two.to_vec(),
+                2,
+                vec!["Refused"],
+            ),
+            (
+                "the MQTT home group stays",
+                Input { protected: Some(0), ..listing(&[1], &two, 2) },
+                two.to_vec(),
+                2,
+                vec!["MqttHomeGroup"],
+            ),
+            (
+                "without a status, only listed volumes are adopted",
+                Input {
+                    running: BTreeSet::from([0]),
+                    stored: BTreeSet::from([0, 1, 5]),
+                    ..listing(&[0, 5], &[], 0)
+                },
+                vec![(0, Active), (5, Active)],
+                6,
+                vec![],
+            ),
+        ];
+        for (name, input, groups, next, waiting) in cases {
+            assert_eq!(states(&input), (groups, next, waiting), "{name}");
+        }
     }
 
     #[test]

@@ -65,7 +65,7 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Wait
 
     let known: BTreeSet<u32> = if records.groups.is_empty() {
         // The next plan checks again, with the broker groups that this one records.
-        members.groups.keys().copied().chain(0..desired.spec().brokers.groups.unsigned_abs()).collect()
+        members.groups.keys().copied().chain(desired.spec().brokers.initial_indexes()).collect()
     } else {
         running_groups(&records).collect()
     };
@@ -148,9 +148,11 @@ fn current(desired: &Desired, records: &Records) -> Option<u32> {
 
 /// Returns the lowest broker group that is not about to be removed. Scaling in removes the highest ones.
 fn first_choice(desired: &Desired, records: &Records) -> Option<u32> {
+    let listed = desired.spec().brokers.listed_indexes();
+    let may_stay = |index: &u32| listed.as_ref().is_none_or(|listed| listed.contains(index));
     let rank = |index: &u32| {
         let is_named = desired.spec().brokers.remove.iter().any(|named| named.unsigned_abs() == *index);
         (records.groups[index].state != GroupState::Active, is_named)
     };
-    running_groups(records).min_by_key(rank).filter(|_| is_needed(desired))
+    running_groups(records).filter(may_stay).min_by_key(rank).filter(|_| is_needed(desired))
 }

@@ -29,7 +29,10 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
             Progress::Waiting {
                 reason: mqtt_home::REASON,
                 phase: "Draining",
-                message: mqtt_home::refusal("raise spec.brokers.groups to cancel the drain"),
+                message: mqtt_home::refusal(groups::how_to_keep(
+                    !brokers.group_indexes.is_empty(),
+                    "raise spec.brokers.groups to cancel the drain",
+                )),
             }
         } else if is_standby && desired.follows(index) {
             archive::drain_standby(desired, recorded, index)
@@ -46,6 +49,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     let drained = outcome.drains.iter().filter(|(_, progress)| **progress == Progress::Drained);
     let input = groups::Input {
         wanted: brokers.groups.unsigned_abs(),
+        listed: brokers.listed_indexes(),
         remove: &brokers.remove,
         policy: brokers.scale_in.policy,
         running: members

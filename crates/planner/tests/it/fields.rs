@@ -77,6 +77,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("nameServers.config", json!({ "maxConnections": "7" }), NAMESRV),
         ("nameServers.podTemplate", pod(), NAMESRV),
         ("brokers.groups", json!(3), Pods),
+        ("brokers.groupIndexes", json!([0, 2]), Pods),
         ("brokers.replicasPerGroup", json!(3), Pods),
         ("brokers.remove", json!([0]), Nothing),
         ("brokers.groupNameTemplate", json!("x-{group}"), Immutable),
@@ -453,9 +454,10 @@ fn reverting_a_change_restores_the_original_state() {
     first.operator.monitoring_kinds = true;
     settle(&mut first);
     for (name, changed, effect) in changes {
-        // Volumes never shrink.
-        let is_reversible =
-            !matches!(effect, Immutable | Unsupported) && !name.starts_with("brokers.storage.size");
+        // Volumes never shrink, and a removed group never returns.
+        let is_reversible = !matches!(effect, Immutable | Unsupported)
+            && !name.starts_with("brokers.storage.size")
+            && !name.starts_with("brokers.groupIndexes");
         let is_known = matches!(effect, Restart(roles) if !restarted.insert(roles));
         if !is_reversible || (is_known && !all) {
             continue;
@@ -703,7 +705,8 @@ fn effect(before: &Validated, after: &Validated) -> Effect {
         objects
             .keys()
             .filter(|reference: &&planner::object::ObjectRef| reference.kind == Kind::StatefulSet)
-            .count()
+            .cloned()
+            .collect::<Vec<_>>()
     };
     match (restarts("broker"), restarts("namesrv")) {
         (true, true) => return ALL,

@@ -209,6 +209,16 @@ fn cluster_cases() -> Vec<Case> {
             controllers(json!({ "failover": { "heartbeatInterval": "2s" } })),
         ),
         case(
+            "must be the number of entries in groupIndexes; to scale, change both",
+            brokers(json!({ "groups": 2, "groupIndexes": [0, 3] })),
+            brokers(json!({ "groups": 3, "groupIndexes": [0, 3] })),
+        ),
+        case(
+            "not with groupIndexes, which names the broker groups that stay; remove it",
+            brokers(json!({ "groups": 2, "groupIndexes": [], "remove": [1] })),
+            brokers(json!({ "groups": 2, "groupIndexes": [0, 3], "remove": [1] })),
+        ),
+        case(
             "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async",
             replication(json!({ "mode": "Sync" })),
             brokers(json!({ "replicasPerGroup": 1, "replication": { "mode": "Sync" } })),

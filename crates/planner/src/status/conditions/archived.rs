@@ -21,9 +21,14 @@ impl View<'_, '_> {
         }
 
         if !status.missing_groups.is_empty() {
+            let remedy = if spec.brokers.group_indexes.is_empty() {
+                "raise spec.brokers.groups until it has them"
+            } else {
+                "add them to spec.brokers.groupIndexes"
+            };
             let text = format!(
                 "the archive has broker groups that this cluster lacks, so consumers cannot read their messages: {}; \
-                 raise spec.brokers.groups until it has them",
+                 {remedy}",
                 status.missing_groups.join(", ")
             );
             return Some(state("False", "GroupsMissing", text));

@@ -199,6 +199,15 @@ fn broker_group_that_is_added_for_the_archive_is_restored_to_the_same_time() {
 }
 
 #[test]
+fn standby_follows_only_the_listed_broker_groups() {
+    let mut spec = spec();
+    spec["brokers"]["groupIndexes"] = json!([0, 2]);
+    let world = standby(&spec, 4);
+    assert_eq!(world.groups(), [0, 2]);
+    assert_eq!(archive(&world).missing_groups, ["mq-broker-3"]);
+}
+
+#[test]
 fn broker_groups_of_an_archive_with_another_name_are_matched_by_number() {
     let world = standby(&spec(), 2);
     let mut observed = world.observed(&mut Random::with_state(1), false);

@@ -384,6 +384,66 @@ fn new_groups_get_topics_and_removed_groups_are_drained() {
     assert_eq!(world.groups(), [0, 3, 4]);
 }
 
+fn listing(indexes: &[u32]) -> String {
+    TWO_BY_TWO.replace("groups: 2", &format!("groups: {}\n    groupIndexes: {indexes:?}", indexes.len()))
+}
+
+#[test]
+fn listed_indexes_give_an_old_and_a_new_cluster_the_same_groups() {
+    let mut world = settled(TWO_BY_TWO);
+    change(&mut world, &listing(&[1, 0]));
+    assert_eq!(world.history, [""; 0]);
+
+    change(&mut world, &listing(&[1, 4]));
+    let first = |what: &str| world.history.iter().position(|done| done.contains(what)).unwrap();
+    assert!(first("4:Active") < first("0:Draining"), "{:?}", world.history);
+    assert_eq!((world.groups(), restarts(&world)), (vec![1, 4], vec![]));
+    let fresh = settled(&listing(&[1, 4]));
+    assert_eq!(Vec::from_iter(fresh.pods.keys()), Vec::from_iter(world.pods.keys()));
+
+    change(&mut world, TWO_BY_TWO);
+    assert_eq!((world.groups(), world.history), (vec![1, 4], vec![]));
+}
+
+#[test]
+fn group_is_replaced_under_random_faults() {
+    for seed in 1..4 {
+        let mut random = Random::new(seed);
+        let mut world = settled(TWO_BY_TWO);
+        world.manifest = manifest::load(&listing(&[1, 4])).unwrap();
+        for _ in 0..60 {
+            world.tick(&mut random, true);
+            reconcile(&mut world, &mut random, true).unwrap();
+        }
+        settle(&mut world);
+        assert_eq!((world.groups(), world.check_converged()), (vec![1, 4], Ok(())), "seed {seed}");
+    }
+}
+
+#[test]
+fn removed_index_is_rejected_even_after_the_status_is_lost() {
+    let mut world = settled(TWO_BY_TWO);
+    change(&mut world, &listing(&[1]));
+    world.manifest = manifest::load(&listing(&[0, 1])).unwrap();
+    for status in [world.cluster.status.clone(), ClusterStatus::default()] {
+        world.cluster.status = status;
+        let plan = world.live_plan();
+        assert_eq!((plan.steps.len(), reason(&plan, "SpecAccepted").as_str()), (0, "InvalidSpec"));
+    }
+}
+
+#[test]
+fn recreated_cluster_must_list_the_groups_of_its_volumes() {
+    let earlier = settled(&listing(&[1, 4]));
+    let mut world = recreated(&earlier, &listing(&[1, 5]));
+    world.cluster.annotations.insert(ADOPT.to_owned(), "earlier".to_owned());
+    assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
+
+    let mut world = recreated(&earlier, &listing(&[1, 4]));
+    settle(&mut world);
+    assert_eq!(world.stores, earlier.stores);
+}
+
 #[test]
 fn group_is_removed_only_when_its_members_have_the_latest_settings() {
     let mut world = settled(TWO_BY_TWO);

@@ -274,3 +274,16 @@ fn plan_says_that_mqtt_waits_while_the_home_restarts() {
         pauses.iter().filter(|pause| pause.why.ends_with("; MQTT clients wait for this broker group"));
     assert_eq!((pauses.len(), Vec::from_iter(waits.map(|pause| pause.group))), (2, vec![0]));
 }
+
+#[test]
+fn home_group_is_a_listed_one_and_stays_when_the_list_omits_it() {
+    let listing = |indexes: [u32; 2]| gateway(true, &[("brokers.groupIndexes", json!(indexes))]);
+    let enabled = apply(&running(&gateway(false, &[])), &listing([2, 3])).after;
+    assert_home_is(&enabled, "mq-broker-2");
+    assert_eq!(groups(&enabled), [(2, GroupState::Active), (3, GroupState::Active)]);
+
+    let omitted = apply(&enabled, &listing([3, 4]));
+    assert_home_is(&omitted.after, "mq-broker-2");
+    let blocked = omitted.waiting.iter().find(|waiting| waiting.reason == "MqttHomeGroup").unwrap();
+    assert!(blocked.message.contains("list it in spec.brokers.groupIndexes again"), "{blocked:?}");
+}
