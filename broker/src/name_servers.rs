@@ -12,10 +12,13 @@
 //! | `name_server` | the task for one name server |
 //! | `addresses` | decides at which addresses of a name the broker is registered |
 //! | `registered` | defers responses until the name servers know a topic |
+//! | `kv_copy`, `kv_sync` | store a copy of the name servers' KV configuration, and exchange it with them |
 //! | `logging` | decides what is logged about registration failures |
 
 mod addresses;
 mod frames;
+mod kv_copy;
+mod kv_sync;
 mod logging;
 mod name_server;
 pub mod registered;
@@ -34,9 +37,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::info;
 
 use crate::broker::Broker;
+use crate::clock::blocking;
 use crate::role::Role;
 use crate::role::slave::Addresses;
 use addresses::AddressesInUse;
+use kv_sync::KvSync;
 use name_server::{Event, Membership, NameServer, Report};
 use registration::Registrations;
 pub use wait::after_registration;
@@ -65,6 +70,7 @@ pub async fn run_lingering(
     let (report, mut reports) = mpsc::channel(MAX_REPORTS);
     let mut supervisor = Supervisor {
         registrations: Arc::new(Registrations::new(broker.clone())),
+        kv: Arc::new(blocking(|| KvSync::load(&broker.config.store_dir))),
         rounds: watch::Sender::new(0),
         report,
         tasks: BTreeMap::new(),
@@ -109,6 +115,7 @@ pub async fn run_lingering(
 /// Starts and stops one registration task per name server.
 struct Supervisor {
     registrations: Arc<Registrations>,
+    kv: Arc<KvSync>,
     rounds: watch::Sender<u64>,
     report: mpsc::Sender<Report>,
     tasks: BTreeMap<String, TaskHandle>,
@@ -185,6 +192,7 @@ impl Supervisor {
             number,
             external,
             registrations: self.registrations.clone(),
+            kv: self.kv.clone(),
             rounds: self.rounds.subscribe(),
             membership: membership.subscribe(),
             reports: self.report.clone(),
@@ -272,6 +280,7 @@ mod tests {
         let (report, _reports) = mpsc::channel(MAX_REPORTS);
         let mut supervisor = Supervisor {
             registrations: Arc::new(Registrations::new(broker)),
+            kv: Arc::new(KvSync::load(dir.path())),
             rounds: watch::Sender::new(0),
             report,
             tasks: BTreeMap::new(),

@@ -1,28 +1,30 @@
 //! The KV configuration, the name server's only durable state: strings by namespace and key, in one small JSON file. A
-//! change copies the table, edits and persists the copy, and then swaps it in, so readers always see what is in the
-//! file. `history.rs` has the format that name servers exchange.
+//! change copies the table, edits and persists the copy, swaps it in, and notifies the brokers, which keep a copy in
+//! case the file is lost.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fs, io};
 
 use parking_lot::{Mutex, RwLock};
+use protocol::bodies::kv_history::{EncodedHistory, History, TooLarge};
 use protocol::bodies::kv_table::KvTable;
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead};
+use protocol::header::Serialization;
 use protocol::json::{JsonBody, JsonError};
-use remoting::now_ms;
+use protocol::requests::NoFields;
+use remoting::{Mailbox, now_ms};
+use tracing::warn;
 
 use crate::persist::{self, ReplaceError};
-
-mod history;
-
-pub use history::{History, MAX_DELETED};
+use crate::routes::ConnectionId;
 
 /// The namespace with `topic` -> `brokerName:queueNum;...` entries. They are sent to brokers and, if enabled, to
 /// clients.
 pub const ORDER_TOPIC_CONFIG: &str = "ORDER_TOPIC_CONFIG";
-
-/// Maximum size of the file. It is rewritten in full at every change, so it should stay small.
-pub const MAX_FILE_SIZE: usize = 8 * 1024 * 1024;
 
 /// An error while loading the file. The process should not start, or it would overwrite the file's content.
 #[derive(Debug, thiserror::Error)]
@@ -49,20 +51,22 @@ pub enum LoadError {
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
     /// The file would exceed its maximum size.
-    #[error("kv config would take {0} bytes, allowed is {MAX_FILE_SIZE}; delete entries that are not needed")]
-    TooLarge(usize),
+    #[error(transparent)]
+    TooLarge(#[from] TooLarge),
     /// Writing the file failed.
     #[error(transparent)]
     Replace(#[from] ReplaceError),
 }
 
 /// The KV table and the file that persists it.
-#[derive(Debug)]
 pub struct KvConfig {
     path: PathBuf,
-    tables: RwLock<Arc<History>>,
+    tables: RwLock<Arc<EncodedHistory>>,
     /// Held from the copy until the swap, to serialize changes.
     write_lock: Mutex<()>,
+    /// The connections of the brokers that keep a copy.
+    subscribers: Mutex<HashMap<ConnectionId, Arc<Mailbox>>>,
+    is_fetching: AtomicBool,
 }
 
 impl KvConfig {
@@ -78,19 +82,25 @@ impl KvConfig {
             Err(error) if error.kind() == io::ErrorKind::NotFound => History::default(),
             Err(source) => return Err(LoadError::Read { path, source }),
         };
-        Ok(Self { path, tables: RwLock::new(Arc::new(tables)), write_lock: Mutex::new(()) })
+        Ok(Self {
+            path,
+            tables: RwLock::new(Arc::new(EncodedHistory::new(tables))),
+            write_lock: Mutex::new(()),
+            subscribers: Mutex::default(),
+            is_fetching: AtomicBool::new(false),
+        })
     }
 
     /// Returns one entry.
     #[must_use]
     pub fn get(&self, namespace: &str, key: &str) -> Option<String> {
-        self.tables.read().namespace(namespace)?.get(key).cloned()
+        self.tables.read().history().namespace(namespace)?.get(key).cloned()
     }
 
     /// Returns all entries of a namespace, or `None` if the namespace never existed.
     #[must_use]
     pub fn namespace(&self, namespace: &str) -> Option<KvTable> {
-        let table = self.tables.read().namespace(namespace)?.clone();
+        let table = self.tables.read().history().namespace(namespace)?.clone();
         Some(KvTable { table })
     }
 
@@ -99,7 +109,7 @@ impl KvConfig {
     /// # Errors
     /// [`ChangeError`]. The table is unchanged.
     pub fn put(&self, namespace: &str, key: &str, value: &str) -> Result<(), ChangeError> {
-        self.change(|tables| tables.set(namespace, key, Some(value), now_ms())).map(drop)
+        self.set(namespace, key, Some(value))
     }
 
     /// Removes an entry if it exists. Durable on return. Blocks on disk I/O.
@@ -107,48 +117,85 @@ impl KvConfig {
     /// # Errors
     /// [`ChangeError`]. The table is unchanged.
     pub fn delete(&self, namespace: &str, key: &str) -> Result<(), ChangeError> {
-        self.change(|tables| tables.set(namespace, key, None, now_ms())).map(drop)
+        self.set(namespace, key, None)
     }
 
-    /// Serializes all entries, including deletion markers, for another name server.
+    /// Returns all entries, including deletion markers.
     #[must_use]
-    pub fn export(&self) -> Vec<u8> {
-        self.tables.read().encode()
+    pub fn current(&self) -> Arc<EncodedHistory> {
+        self.tables.read().clone()
     }
 
-    /// Applies the entries of `other` that are newer than the local ones, and returns whether anything changed. Durable
-    /// on return. Blocks on disk I/O.
+    /// Applies the entries of `other` that are newer than the local ones, and returns whether anything changed. Blocks
+    /// on disk I/O. They take effect even if the file cannot be written: their sender stores them, and routes need them.
     ///
     /// # Errors
-    /// [`ChangeError`]. The table is unchanged.
-    pub fn merge(&self, other: &History) -> Result<bool, ChangeError> {
-        self.change(|tables| tables.merge(other))
-    }
-
-    fn change(&self, edit: impl FnOnce(&mut History)) -> Result<bool, ChangeError> {
+    /// [`TooLarge`]. The table is unchanged.
+    pub fn merge(&self, other: &History) -> Result<bool, TooLarge> {
         persist::blocking(|| {
             let _guard = self.write_lock.lock();
-            let before = self.tables.read().clone();
-            let mut tables = History::clone(&before);
-            edit(&mut tables);
-            if tables == *before {
-                return Ok(false);
-            }
+            let Some(merged) = self.current().edited(|tables| tables.merge(other))? else { return Ok(false) };
 
-            let text = tables.encode();
-            if text.len() > MAX_FILE_SIZE {
-                return Err(ChangeError::TooLarge(text.len()));
+            if let Err(error) = persist::replace(&self.path, merged.json()) {
+                warn!("{error}; the synced kv config is kept in memory");
             }
-
-            persist::replace(&self.path, &text)?;
-            *self.tables.write() = Arc::new(tables);
+            self.publish(merged);
             Ok(true)
         })
+    }
+
+    /// Sends NOTIFY_KV_CONFIG_CHANGED on a connection after every change.
+    pub fn subscribe(&self, connection: ConnectionId, mailbox: Arc<Mailbox>) {
+        self.subscribers.lock().insert(connection, mailbox);
+    }
+
+    /// Ends the notifications on a connection.
+    pub fn unsubscribe(&self, connection: ConnectionId) {
+        self.subscribers.lock().remove(&connection);
+    }
+
+    /// Records whether the entries of the other name servers are being fetched.
+    pub fn set_fetching(&self, is_fetching: bool) {
+        self.is_fetching.store(is_fetching, Ordering::SeqCst);
+    }
+
+    /// Returns whether the table is empty and another name server may still supply entries.
+    #[must_use]
+    pub fn is_pending(&self) -> bool {
+        self.is_fetching.load(Ordering::SeqCst) && self.tables.read().history().is_empty()
+    }
+
+    fn set(&self, namespace: &str, key: &str, value: Option<&str>) -> Result<(), ChangeError> {
+        persist::blocking(|| {
+            let _guard = self.write_lock.lock();
+            if let Some(edited) =
+                self.current().edited(|tables| tables.set(namespace, key, value, now_ms()))?
+            {
+                persist::replace(&self.path, edited.json())?;
+                self.publish(edited);
+            }
+            Ok(())
+        })
+    }
+
+    fn publish(&self, tables: EncodedHistory) {
+        *self.tables.write() = Arc::new(tables);
+
+        let head =
+            CommandHead::request(Serialization::Binary, RequestCode::NOTIFY_KV_CONFIG_CHANGED.0, 0).oneway();
+        for mailbox in self.subscribers.lock().values() {
+            // A broker that misses this finds the change at its next periodic registration.
+            mailbox.send(|out| {
+                frame::encode(out, &head, &NoFields, b"");
+            });
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::bodies::kv_history::MAX_FILE_SIZE;
+
     use super::*;
 
     fn table(entries: &[(&str, &str)]) -> Option<KvTable> {
@@ -182,9 +229,9 @@ mod tests {
         fs::write(&java, r#"{"configTable":{"n":{"gone":"x","k":"v"}}}"#).unwrap();
         let (java, ours) = (KvConfig::load(java).unwrap(), KvConfig::load(ours).unwrap());
         ours.delete("n", "gone").unwrap();
-        assert!(java.merge(&History::decode(&ours.export()).unwrap()).unwrap());
+        assert!(java.merge(&History::decode(ours.current().json()).unwrap()).unwrap());
         assert_eq!(java.namespace("n"), table(&[("k", "v")]));
-        assert!(!java.merge(&History::decode(&ours.export()).unwrap()).unwrap());
+        assert!(!java.merge(&History::decode(ours.current().json()).unwrap()).unwrap());
     }
 
     #[test]
@@ -212,6 +259,15 @@ mod tests {
     }
 
     #[test]
+    fn merged_entries_take_effect_although_the_write_fails() {
+        let dir = tempfile::tempdir().unwrap();
+        let kv = KvConfig::load(dir.path().join("kv.json")).unwrap();
+        fs::create_dir(dir.path().join("kv.json.tmp")).unwrap();
+        assert!(kv.merge(&History::from_namespace("n", table(&[("k", "v")]).unwrap())).unwrap());
+        assert_eq!(kv.get("n", "k").as_deref(), Some("v"));
+    }
+
+    #[test]
     fn file_size_is_limited() {
         let dir = tempfile::tempdir().unwrap();
         let kv = KvConfig::load(dir.path().join("kv.json")).unwrap();
@@ -224,7 +280,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("kv.json");
         fs::write(&path, "no json").unwrap();
-        let error = KvConfig::load(path.clone()).unwrap_err().to_string();
+        let error = KvConfig::load(path.clone()).err().unwrap().to_string();
         assert!(error.contains(&format!("{}", path.display())) && error.contains("move it away"), "{error}");
     }
 }

@@ -134,6 +134,7 @@ impl NameServer {
     pub fn on_connection_closed(&self, connection: ConnectionId) {
         self.administrators.set(&self.access, connection.0, None);
         self.route_clients.on_closed(connection);
+        self.kv.unsubscribe(connection);
         if self.connections.lock().remove(&connection).is_none() {
             return;
         }

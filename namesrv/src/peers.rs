@@ -1,10 +1,12 @@
 //! Fetches the KV configuration from the other name servers at startup. A pod loses its own copy with its directory,
 //! and a server that was down has missed changes. The server handles requests in the meantime, so name servers that
-//! start together can fetch from each other.
+//! start together can fetch from each other. Brokers supply the entries too, unless they are down or of an earlier
+//! version.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use protocol::bodies::kv_history::History;
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -13,20 +15,25 @@ use remoting::{CallError, Client, ClientOptions};
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
-use crate::kv_config::{History, ORDER_TOPIC_CONFIG};
+use crate::kv_config::ORDER_TOPIC_CONFIG;
 use crate::name_server::NameServer;
 
 /// Timeout for connecting to a peer, and for its response.
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// Attempts per address of `warmUpPeers`. It may be a Service of the ready name servers, and a starting cluster has none.
+const WARM_UP_PEER_ATTEMPTS: usize = 5;
 
 /// Queries each peer until it responds, for at most `kvConfigWaitMillis` in total. Cancel safe.
 pub async fn sync_kv_config(server: &Arc<NameServer>) {
     let settings = server.settings();
     let mut tasks = JoinSet::new();
     for addr in settings.name_servers.iter().cloned() {
-        tasks.spawn(sync_from(addr, server.clone()));
+        tasks.spawn(sync_from(addr, server.clone(), usize::MAX));
+    }
+    for addr in settings.warm_up_peers.iter().cloned() {
+        tasks.spawn(sync_from(addr, server.clone(), WARM_UP_PEER_ATTEMPTS));
     }
 
     let all = async { while tasks.join_next().await.is_some() {} };
@@ -46,8 +53,8 @@ pub async fn connect(server: &NameServer, addr: &str) -> Result<Client, CallErro
     Client::connect(addr, options).await
 }
 
-async fn sync_from(addr: String, server: Arc<NameServer>) {
-    loop {
+async fn sync_from(addr: String, server: Arc<NameServer>, attempts: usize) {
+    for _ in 0..attempts {
         if let Some(remote) = fetch(&server, &addr).await {
             match server.kv.merge(&remote) {
                 Ok(true) => info!(from = addr, "kv config synced from another name server"),

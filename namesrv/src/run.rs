@@ -88,6 +88,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;
+    kv.set_fetching(!config.name_servers.is_empty() || !config.warm_up_peers.is_empty());
     let health = Health::new();
     let metrics = Metrics::new();
     let tls = tls::start(&config.tls, &metrics)?;
@@ -158,6 +159,7 @@ async fn report_readiness(server: &Arc<NameServer>, health: &Health, shutdown: &
         health.set_not_ready("fetching the kv config from the other name servers (kvConfigWaitMillis)");
         let known = KnownBrokers::watch(server);
         peers::sync_kv_config(server).await;
+        server.kv.set_fetching(false);
         warm_up(server, &known, health).await;
     };
     tokio::select! {

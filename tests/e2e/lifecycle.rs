@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use tests::connection::Connection;
+
 use crate::cluster::{Cluster, LONG, Manifest, condition, pod_name};
 use crate::kube::{Kube, during, until};
 use crate::load::Options;
@@ -19,6 +23,7 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     let created = create_topic_as_documented(namespace);
     assert!(created.contains("by-hand"), "a topic is created from outside: {created}");
 
+    kv_request(&cluster, 0, RequestCode::PUT_KV_CONFIG);
     let before = cluster.identities("life-broker");
     for replicas in [3, 2] {
         cluster.patch(&format!("{{\"nameServers\": {{\"replicas\": {replicas}}}}}"));
@@ -53,6 +58,7 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     assert_eq!(claims(&cluster).len(), 2, "volumes stay");
     cluster.patch(r#"{"stopped": false}"#);
     cluster.until_settled(LONG);
+    (0..2).for_each(|ordinal| kv_request(&cluster, ordinal, RequestCode::GET_KV_CONFIG));
     load.resume_consumer();
     let ledger = load.verify();
     say!("lifecycle", "stopped and started: {}", ledger.summary());
@@ -127,4 +133,16 @@ fn claims(cluster: &Cluster<'_>) -> Vec<serde_json::Value> {
     let Cluster { kube, namespace, name, .. } = cluster;
     let claims = kube.list(&format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"));
     claims.into_iter().filter(|claim| pod_name(claim).starts_with(&format!("data-{name}-"))).collect()
+}
+
+/// Puts or gets one entry of the KV configuration at a name server, until that succeeds.
+fn kv_request(cluster: &Cluster<'_>, ordinal: u32, code: RequestCode) {
+    let entry = [("namespace", "life"), ("key", "k"), ("value", "v")];
+    until(&format!("{code} succeeds at name server {ordinal}"), LONG, || {
+        let pod = cluster.pod(&format!("life-namesrv-{ordinal}")).ok_or("no pod")?;
+        let address = format!("{}:9876", pod["status"]["podIP"].as_str().ok_or("no address")?);
+        let mut connection = Connection::connect(&address).map_err(|e| format!("{address}: {e}"))?;
+        let response = connection.call(code, &Fields(&entry), b"").map_err(|e| e.to_string())?;
+        if response.code == ResponseCode::SUCCESS { Ok(()) } else { Err(response.remark) }
+    });
 }

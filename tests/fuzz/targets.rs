@@ -160,7 +160,7 @@ fn typed(code: RequestCode, ext: &ExtFields<'_>) {
         QueryMessageReply ViewMessage HeartbeatReply UnregisterClient ConsumerGroup ProducerGroup
         GetPage GetPageReply GetRouteInfo RegisterBroker RegisterBrokerReply BrokerIdentity QueryDataVersionReply BrokerHeartbeat
         PutKvConfig KvConfigKey KvConfigReply KvNamespace KvNamespaceReply ClusterName BrokerName WipeWritePermReply
-        AddWritePermReply DeleteTopicInNamesrv GetBrokerMemberGroup NotifyMinBrokerIdChange
+        AddWritePermReply DeleteTopicInNamesrv GetBrokerMemberGroup NotifyMinBrokerIdChange SyncKvConfig
         QueryConsumerOffset UpdateConsumerOffset QueueBound SearchOffset OffsetReply TimestampReply
         PullMessage PullMessageReply SendMessageReply SendMessageBack
     }
@@ -255,9 +255,10 @@ fn run_bodies(bytes: &[u8]) {
         broker_stats::BrokerStatsData check_client::CheckClientConfig cluster_info::ClusterInfo
         connection::ConsumerConnection connection::ProducerConnection connection::ProducerTableInfo
         resolved_transactions::HalfCopies subscriptions::SubscriptionCursor subscriptions::SubscriptionPage
-        subscriptions::RemovedLosses
+        subscriptions::RemovedLosses queue_layout::TopicNames queue_layout::OrderedTopics queue_layout::ServedLayouts
+        queue_layout::SetQueueLayout queue_layout::PauseQueues
         consumer_list::ConsumerIdList data_version::DataVersion group_list::GroupList
-        heartbeat::HeartbeatData heartbeat::SubscriptionData kv_table::KvTable lock::LockBatch
+        heartbeat::HeartbeatData heartbeat::SubscriptionData kv_history::History kv_table::KvTable lock::LockBatch
         lock::LockedQueues message_queue::MessageQueue offsets::ConsumerOffsetSerializeWrapper
         offsets::DelayOffsetSerializeWrapper register_broker::RegisterBrokerBody reset_offset::ResetOffset
         route::TopicRouteData stats::ConsumeStats stats::TopicStatsTable stats::ConsumeStatsList

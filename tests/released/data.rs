@@ -1,5 +1,5 @@
-//! Describes a running cluster as lines of text: queues with message checksums, committed offsets, users, supported
-//! requests and metric names.
+//! Describes a running cluster as lines of text: queues with message checksums, committed offsets, users, KV
+//! entries, supported requests and metric names.
 
 use std::collections::BTreeSet;
 use std::io::{Error, Result};
@@ -30,6 +30,7 @@ pub fn of_masters(cluster: &Cluster) -> BTreeSet<String> {
 /// Returns the data of every master, and the requests and metrics of a broker and a name server.
 pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
     let mut lines = of_masters(cluster);
+    lines.insert(kv_config(cluster).unwrap());
     let members = [
         ("broker", cluster.broker(0), cluster.broker_member(0)),
         ("name server", cluster.name_server(0), cluster.name_server_member(0)),
@@ -43,6 +44,14 @@ pub fn snapshot(cluster: &Cluster) -> BTreeSet<String> {
     lines
 }
 
+/// Returns the name server's KV configuration, with its timestamps and deletions.
+fn kv_config(cluster: &Cluster) -> Result<String> {
+    let mut names = Connection::connect(&cluster.name_server(0))?;
+    let whole = [("namespace", "any"), ("gantryWhole", "true")];
+    let response = names.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &Fields(&whole), b"")?;
+    Ok(format!("kv {}", String::from_utf8_lossy(&response.body)))
+}
+
 fn queues(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     let topics = table(master, RequestCode::GET_ALL_TOPIC_CONFIG)?;
     for (topic, config) in topics["topicConfigTable"].as_object().unwrap() {
@@ -50,6 +59,11 @@ fn queues(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> 
         if topic.starts_with("rmq_sys_") {
             continue;
         }
+        let attributes = serde_json::from_value(config["attributes"].clone()).unwrap();
+        if let Some(state) = layout::LayoutState::read(&attributes).unwrap() {
+            lines.insert(format!("list {group} {topic}: {:?}", state.attributes()));
+        }
+
         for queue in 0..config["readQueueNums"].as_i64().unwrap() as i32 {
             let first = bound(master, RequestCode::GET_MIN_OFFSET, topic, queue)?;
             let end = bound(master, RequestCode::GET_MAX_OFFSET, topic, queue)?;

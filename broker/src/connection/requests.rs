@@ -278,6 +278,7 @@ requests! {
     PUT_KV_CONFIG                            NameServer Serve     Never        Other     General;
     GET_KV_CONFIG                            NameServer Serve     Never        Other     General;
     DELETE_KV_CONFIG                         NameServer Serve     Never        Other     General;
+    SYNC_KV_CONFIG                           NameServer Serve     Never        Other     General;
     REGISTER_BROKER                          NameServer Serve     Never        Other     General;
     UNREGISTER_BROKER                        NameServer Serve     Never        Other     General;
     GET_ROUTEINFO_BY_TOPIC                   NameServer Serve     Never        Other     General;
@@ -313,6 +314,7 @@ requests! {
     CONTROLLER_RAFT                          Controller Serve     Never        Other     General;
     CHECK_TRANSACTION_STATE                  Client     Serve     Never        Other     General;
     NOTIFY_CONSUMER_IDS_CHANGED              Client     Serve     Never        Other     General;
+    NOTIFY_KV_CONFIG_CHANGED                 Client     Serve     Never        Other     General;
     NOTIFY_UNSUBSCRIBE_LITE                  Client     Serve     Never        Other     General;
     RESET_CONSUMER_CLIENT_OFFSET             Client     Serve     Never        Other     General;
     GET_CONSUMER_STATUS_FROM_CLIENT          Client     Serve     Never        Other     General;

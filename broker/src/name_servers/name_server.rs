@@ -20,6 +20,7 @@ use tracing::{info, warn};
 
 use super::addresses::{AddressesInUse, Slot};
 use super::frames::Frames;
+use super::kv_sync::{KvProgress, KvSync};
 use super::logging::{LogEvent, StateLogger};
 use super::registration::{Registration, Registrations, Scope, decide_topics, identity};
 use crate::broker::Broker;
@@ -75,6 +76,7 @@ pub(super) struct NameServer {
     /// Whether it belongs to another cluster.
     pub(super) external: bool,
     pub(super) registrations: Arc<Registrations>,
+    pub(super) kv: Arc<KvSync>,
     /// Signals that a registration is due. The value increases with each `registerNameServerPeriod`.
     pub(super) rounds: watch::Receiver<u64>,
     pub(super) membership: watch::Receiver<Membership>,
@@ -124,8 +126,12 @@ impl NameServer {
     /// Keeps the broker registered until it must leave, then unregisters.
     pub(super) async fn serve(self) {
         // Another cluster knows neither the members' certificate nor the inner user.
-        let options =
-            if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
+        let options = if self.external {
+            ClientOptions::default()
+        } else {
+            let on_request = Some(self.kv.notification_handler());
+            ClientOptions { on_request, ..self.registrations.broker.client_options() }
+        };
         let shared = Shared {
             endpoint: resolver::watch(&self.name),
             options,
@@ -232,9 +238,14 @@ impl NameServer {
     ) -> Result<(), String> {
         let mut rounds = self.rounds.clone();
         let peer = connected.peer;
+        let kv_at_start = if self.external { KvProgress::Excluded } else { KvProgress::New };
+        let mut kv = kv_at_start;
 
         loop {
             let period = *rounds.borrow_and_update();
+            // This comes first, so that a new name server never has a topic without its order configuration.
+            self.kv.sync_if_due(&connected.client, &mut kv, period).await?;
+
             let registration = if self.external {
                 self.registrations.external(&self.name)
             } else {
@@ -249,6 +260,7 @@ impl NameServer {
             // A name server drops a broker when its connection closes, so keep the old connection until the new one has
             // registered.
             let outdated = if connected.client.is_outdated() {
+                kv = kv_at_start;
                 Some(std::mem::replace(&mut connected.client, connect_to(&shared.options, peer).await?))
             } else {
                 None
@@ -268,6 +280,7 @@ impl NameServer {
             tokio::select! {
                 Ok(()) = rounds.changed() => {}
                 () = connected.client.outdated() => {}
+                error = self.kv.follow(&connected.client, &mut kv, period) => return Err(error),
                 () = connected.client.lost() => return Err(format!("the connection to {peer} is lost")),
                 () = self.until_moved(&shared.endpoint, slot) => {
                     info!(name_server = self.name, %peer, "leaving an address to which the name no longer resolves");

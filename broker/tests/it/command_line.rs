@@ -1,10 +1,13 @@
 //! Tests the `gantry-broker` binary with the commands and files of Apache RocketMQ's guides.
 
 use std::fs::{self, File};
-use std::io::Read;
-use std::net::TcpListener;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command};
 
+use protocol::codes::RequestCode;
+use protocol::frame::{self, Decoded};
+use remoting::Reply;
 use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::{DEADLINE, until};
@@ -85,15 +88,29 @@ fn a_host_name_is_registered_at_the_name_server_of_the_variable() {
     let registration = until("the broker registers", || {
         let (mut stream, _) = name_server.accept().ok()?;
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
-        let mut length = [0; 4];
-        stream.read_exact(&mut length).unwrap();
-        let mut frame = vec![0; u32::from_be_bytes(length) as usize];
-        stream.read_exact(&mut frame).unwrap();
+        let first = read_frame(&mut stream);
+        let Decoded::Frame(request, _) = frame::decode(&first) else { return None };
+        if request.code() != RequestCode::SYNC_KV_CONFIG {
+            return None;
+        }
+
+        let mut response = Vec::new();
+        Reply::default().encode(&request.header, &mut response);
+        stream.write_all(&response).unwrap();
+        let frame = read_frame(&mut stream);
         Some(String::from_utf8_lossy(&frame).into_owned()).filter(|text| text.contains("brokerAddr"))
     });
     for port in [home.port(), home.port() + 1] {
         assert!(registration.contains(&format!("localhost:{port}")), "{registration}");
     }
+}
+
+fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).unwrap();
+    let mut frame = length.to_vec();
+    stream.take(u32::from_be_bytes(length).into()).read_to_end(&mut frame).unwrap();
+    frame
 }
 
 #[test]

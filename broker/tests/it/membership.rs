@@ -105,6 +105,18 @@ async fn serve_connection(
             return;
         }
         while let Decoded::Frame(request, used) = frame::decode(&bytes) {
+            if request.code() == RequestCode::SYNC_KV_CONFIG {
+                // Like Apache's name server. It must never get the entries.
+                assert!(request.body.is_empty());
+                let mut response = Vec::new();
+                let head =
+                    CommandHead::response(&request.header, ResponseCode::REQUEST_CODE_NOT_SUPPORTED.0, None);
+                frame::encode(&mut response, &head, &NoFields, b"");
+                bytes.drain(..used);
+                let _ = stream.write_all(&response).await;
+                continue;
+            }
+
             let field = |name: &str| request.header.ext.get(name).map(|value| value.into_owned());
             let address = field("brokerAddr").unwrap();
             let received = match RequestCode(request.header.code) {

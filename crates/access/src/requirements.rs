@@ -97,6 +97,8 @@ impl Server {
             | Code::UNREGISTER_BROKER
             | Code::QUERY_DATA_VERSION
             | Code::BROKER_HEARTBEAT
+            | Code::SYNC_KV_CONFIG
+            | Code::NOTIFY_KV_CONFIG_CHANGED
             | Code::CONTROLLER_REGISTER_BROKER
             | Code::CONTROLLER_ALTER_SYNC_STATE_SET
             | Code::CONTROLLER_RAFT => true,

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::bodies::kv_history::{EncodedHistory, History};
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::register_broker::{RegisterBrokerBody, body_crc32};
 use protocol::bodies::route::TopicRouteData;
@@ -12,7 +13,7 @@ use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::{
     BrokerIdentity, DeleteTopicInNamesrv, GetRouteInfo, NoFields, REGISTRATION_PENDING, RegisterBroker,
-    RegisterBrokerReply,
+    RegisterBrokerReply, SyncKvConfig,
 };
 use remoting::Client;
 use tokio::time::Instant;
@@ -106,6 +107,29 @@ pub async fn register_encoded(
 pub async fn unregister_broker(client: &Client, broker: &BrokerIdentity<'_>) -> Result<(), RequestError> {
     let call = Call { client, code: RequestCode::UNREGISTER_BROKER, timeout: TIMEOUT };
     call.send_checked(broker, &[]).await.map(drop)
+}
+
+/// Returns a name server's KV configuration if it differs from `own`, of which only the digest is sent. The name server
+/// then announces each change on this connection.
+///
+/// # Errors
+/// `REQUEST_CODE_NOT_SUPPORTED` from Apache's name server and from an earlier Gantry.
+pub async fn compare_kv_config(
+    client: &Client,
+    own: &EncodedHistory,
+) -> Result<Option<History>, RequestError> {
+    let call = Call { client, code: RequestCode::SYNC_KV_CONFIG, timeout: REGISTER_TIMEOUT };
+    let response = call.send_checked(&SyncKvConfig { digest: own.digest().into() }, &[]).await?;
+    if response.body.is_empty() {
+        return Ok(None);
+    }
+    History::decode(&response.body).map(Some).map_err(|error| call.unreadable(error))
+}
+
+/// Merges entries into a name server's KV configuration. The newest version of each entry wins.
+pub async fn merge_kv_config(client: &Client, own: &EncodedHistory) -> Result<(), RequestError> {
+    let call = Call { client, code: RequestCode::SYNC_KV_CONFIG, timeout: REGISTER_TIMEOUT };
+    call.send_checked(&SyncKvConfig { digest: own.digest().into() }, own.json()).await.map(drop)
 }
 
 /// Returns all brokers by cluster.

@@ -26,6 +26,7 @@ pub mod group_list;
 pub mod ha_runtime_info;
 pub mod heartbeat;
 pub mod join;
+pub mod kv_history;
 pub mod kv_table;
 pub mod lite;
 pub mod lock;

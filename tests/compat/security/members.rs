@@ -160,6 +160,7 @@ fn non_member_cannot_replicate_use_the_admin_port_or_register() {
             RequestCode::UNREGISTER_BROKER,
             RequestCode::QUERY_DATA_VERSION,
             RequestCode::BROKER_HEARTBEAT,
+            RequestCode::SYNC_KV_CONFIG,
         ];
         let requests = of_brokers.map(|code| (names, OUTSIDE, code));
         for (server, other, code) in

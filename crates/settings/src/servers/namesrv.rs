@@ -24,8 +24,8 @@ table! {
     /// Longest wait for unknown brokers before the server reports ready. The wait ends early once new brokers stop
     /// registering. Requests are served meanwhile. With 0, the server waits for no broker.
     warmUpMillis: Millis(0..=600_000) = 0, Field("spec.nameServers.warmUp");
-    /// The name servers that a starting server asks which brokers are running, as `host:port` separated by `;`.
-    /// Default: `namesrvAddr`.
+    /// The name servers that a starting server asks for the running brokers and the KV configuration, as `host:port`
+    /// separated by `;`. Default: `namesrvAddr`.
     warmUpPeers: Text = "", Forbidden;
     /// Longest wait for the brokers that are registered at `warmUpPeers` before the server reports ready.
     warmUpKnownBrokersMillis: Millis(0..=600_000) = 60_000, Restart;

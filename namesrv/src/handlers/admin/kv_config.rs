@@ -44,7 +44,7 @@ pub fn delete(server: &NameServer, request: &KvConfigKey<'_>) -> Result<(), Resp
 /// Handles GET_KVLIST_BY_NAMESPACE from another Gantry name server: returns all namespaces, including deletion markers.
 #[must_use]
 pub fn export(server: &NameServer) -> (KvNamespaceReply, Vec<u8>) {
-    (KvNamespaceReply { whole: Some(true) }, server.kv.export())
+    (KvNamespaceReply { whole: Some(true) }, server.kv.current().json().to_vec())
 }
 
 /// Handles GET_KVLIST_BY_NAMESPACE: returns all entries of a namespace.

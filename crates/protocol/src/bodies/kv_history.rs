@@ -1,12 +1,20 @@
-//! The KV entries with the time of each one's last change or deletion. Does no I/O.
+//! The name servers' KV entries with the time of each one's last change or deletion (SYNC_KV_CONFIG).
 //!
 //! Each name server receives changes separately and misses those made while it is down. When two histories are merged,
 //! the newest version of each entry wins, so a deleted entry stays deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::bodies::kv_table::KvTable;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
+use sha1::{Digest, Sha1};
+
+use super::kv_table::KvTable;
+use crate::json::JsonBody;
+
+/// Maximum size of an encoded history. It is written and sent in full at every change, so it should stay small.
+pub const MAX_FILE_SIZE: usize = 8 * 1024 * 1024;
 
 /// Maximum number of deletion markers. Beyond that, the oldest are dropped.
 pub const MAX_DELETED: usize = 10_000;
@@ -14,7 +22,63 @@ pub const MAX_DELETED: usize = 10_000;
 /// Values or timestamps, by namespace and key.
 type Table<T> = BTreeMap<String, BTreeMap<String, T>>;
 
-/// The format of the file and of the exchange between name servers:
+/// A change would make a history larger than [`MAX_FILE_SIZE`].
+#[derive(Debug, thiserror::Error)]
+#[error("kv config would take {0} bytes, allowed is {MAX_FILE_SIZE}; delete entries that are not needed")]
+pub struct TooLarge(usize);
+
+/// Returns the digest of an encoded history. It detects differences and damage, but not forgery.
+pub fn digest(json: &[u8]) -> String {
+    STANDARD.encode(Sha1::digest(json))
+}
+
+/// A history with its JSON and its digest, which are computed once per change.
+#[derive(Debug)]
+pub struct EncodedHistory {
+    history: History,
+    json: Vec<u8>,
+    digest: String,
+}
+
+impl EncodedHistory {
+    /// Encodes a history.
+    pub fn new(history: History) -> EncodedHistory {
+        let json = history.encode();
+        EncodedHistory { history, digest: digest(&json), json }
+    }
+
+    /// Returns the entries.
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Returns the encoded entries.
+    pub fn json(&self) -> &[u8] {
+        &self.json
+    }
+
+    /// Returns the [`digest`] of the JSON.
+    pub fn digest(&self) -> &str {
+        &self.digest
+    }
+
+    /// Returns an edited copy, or `None` if `edit` changes nothing.
+    pub fn edited(&self, edit: impl FnOnce(&mut History)) -> Result<Option<EncodedHistory>, TooLarge> {
+        let mut history = self.history.clone();
+        edit(&mut history);
+        if history == self.history {
+            return Ok(None);
+        }
+
+        let edited = EncodedHistory::new(history);
+        if edited.json.len() > MAX_FILE_SIZE {
+            return Err(TooLarge(edited.json.len()));
+        }
+        Ok(Some(edited))
+    }
+}
+
+/// The format of the name server's file, and of the exchange with brokers and other name servers:
 /// `{"changedAt":{namespace:{key:ms}},"configTable":{namespace:{key:value}}}`. Java's file has only the second part.
 /// Entries without a timestamp are older than all others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +96,11 @@ impl History {
         History { config_table: [(namespace.to_owned(), table.table)].into(), ..History::default() }
     }
 
+    /// Returns whether nothing was ever set or deleted.
+    pub fn is_empty(&self) -> bool {
+        self.changed_at.is_empty() && self.config_table.is_empty()
+    }
+
     /// Returns the entries of a namespace.
     pub fn namespace(&self, namespace: &str) -> Option<&BTreeMap<String, String>> {
         self.config_table.get(namespace)
@@ -40,7 +109,8 @@ impl History {
     /// Sets an entry, or deletes it if `value` is `None`. `now_ms` is Unix time.
     pub fn set(&mut self, namespace: &str, key: &str, value: Option<&str>, now_ms: i64) {
         // Always newer than the previous version, even if the clock went backwards.
-        let at = self.version(namespace, key).map_or(now_ms, |(before, _)| now_ms.max(before + 1));
+        let at =
+            self.version(namespace, key).map_or(now_ms, |(before, _)| now_ms.max(before.saturating_add(1)));
         self.put(namespace, key, at, value);
         self.prune_deletions();
     }
@@ -107,6 +177,8 @@ impl History {
         for (_, namespace, key) in deleted.iter().take(deleted.len().saturating_sub(MAX_DELETED)) {
             self.changed_at.get_mut(namespace).and_then(|table| table.remove(key));
         }
+        // A merge does not copy empty tables of timestamps, so they would keep two digests different.
+        self.changed_at.retain(|_, table| !table.is_empty());
     }
 }
 
