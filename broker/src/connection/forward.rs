@@ -21,7 +21,7 @@ use std::time::Instant;
 
 use protocol::codes::RequestCode;
 use protocol::frame::{FrameView, OwnedFrame};
-use protocol::requests::{DecodeExt, ForwardedFor, QueryConsumerOffset};
+use protocol::requests::{DecodeExt, ForwardedFor};
 use remoting::Peer;
 use tokio::sync::watch;
 
@@ -123,10 +123,8 @@ impl Forwarder {
 
     /// Forwards queued requests where possible and returns the session's next action.
     pub fn release(&mut self, peer: &Peer) -> Option<ForwardAction> {
-        match self.upstream.next_response() {
-            Some(ForwardAction::Serve(query)) => return Some(self.take_back_offset_query(query)),
-            Some(response) => return Some(response),
-            None => {}
+        if let Some(action) = self.upstream.next_response() {
+            return Some(action);
         }
 
         while !self.queued.is_empty() {
@@ -210,24 +208,6 @@ impl Forwarder {
             && self.broker.config.limits.proxy_protocol_from.contains(peer.addr.ip())
         {
             peer.addr = client.parse().unwrap_or(peer.addr);
-        }
-    }
-
-    /// Serves an offset query that the master did not respond to, if this member has an offset. A member that is still
-    /// copying the log would otherwise let the consumer start at the end of the queue.
-    fn take_back_offset_query(&self, frame: OwnedFrame) -> ForwardAction {
-        let has_offset = QueryConsumerOffset::decode(&frame.view().header.ext).is_ok_and(|query| {
-            self.broker.offsets.get(&query.consumer_group, &query.topic, query.queue_id).is_some()
-        });
-
-        if has_offset {
-            ForwardAction::Serve(frame)
-        } else {
-            ForwardAction::Respond(
-                Caller::of(&frame.view()),
-                Instant::now(),
-                Err(ResponseError::master_lost()),
-            )
         }
     }
 

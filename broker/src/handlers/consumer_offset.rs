@@ -22,9 +22,16 @@ const DEFAULT_LOOKBACK_MS: i64 = 30 * 60_000;
 /// Returns a group's committed offset. Without one, returns where its start time lies in the queue. A new group gets 0
 /// if the queue's first message is in memory, regardless of the consumer's start position, and otherwise
 /// QUERY_NOT_FOUND, so that the client decides.
+///
+/// # Errors
+/// In controller mode, a slave that is behind rejects the query if it has no offset. The master may have one, and a
+/// consumer that is treated as new would skip messages.
 pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply, ResponseError> {
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
         return Ok(OffsetReply { offset });
+    }
+    if !broker.role.is_master() && broker.failover.as_ref().is_some_and(|failover| !failover.was_in_sync()) {
+        return Err(ResponseError::unavailable("this slave is not in sync, and the master is unreachable"));
     }
     if r.set_zero_if_not_found == Some(false) {
         return Err(not_found("Not found, do not set to zero, maybe this group boot first"));

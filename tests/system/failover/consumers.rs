@@ -6,6 +6,8 @@ use serde_json::json;
 use testkit::wait::until;
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
+use tests::relay::Relay;
+use tests::server::Server;
 
 const MESSAGE: [(&str, &str); 8] = [
     ("producerGroup", "P"),
@@ -93,6 +95,37 @@ fn query_offset_while_the_master_is_lost(is_killed: bool) {
     if !is_killed {
         group.broker(master).resume();
     }
+}
+
+/// After QUERY_NOT_FOUND, a consumer would start at the end of the queue.
+#[test]
+fn a_slave_that_is_behind_does_not_report_a_committed_offset_as_missing() {
+    let group = Group::start(&Setup::default());
+    let master = group.wait_healthy();
+    let slave = group.broker(group.next(master));
+    assert!(slave.stop());
+
+    let mut consumer = Connection::connect(&group.broker(master).addr()).unwrap();
+    create_topic_and_group(&mut consumer);
+    for _ in 0..3 {
+        call(&mut consumer, RequestCode::SEND_MESSAGE, &MESSAGE, b"m");
+    }
+    let commit = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "1")];
+    call(&mut consumer, RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"");
+
+    group.brokers().for_each(Server::kill);
+    slave.start();
+    let assert_rejected = || {
+        let mut consumer = until("the slave to listen", || Connection::connect(&slave.addr()).ok());
+        let response = consumer.call(RequestCode::QUERY_CONSUMER_OFFSET, &Fields(&commit[..3]), b"").unwrap();
+        assert_eq!(response.code, ResponseCode::SERVICE_NOT_AVAILABLE, "{}", response.remark);
+    };
+
+    // The master's relay accepts the connection, so the query is forwarded and then lost.
+    assert_rejected();
+    // Now the query times out without being forwarded.
+    group.members.iter().flat_map(|member| &member.from_members).for_each(Relay::cut);
+    assert_rejected();
 }
 
 #[test]

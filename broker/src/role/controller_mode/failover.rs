@@ -108,6 +108,13 @@ impl Failover {
         self.assignment().is_some() && self.last_error.borrow().is_none()
     }
 
+    /// Returns whether this process has caught up with a master and was in the sync state set at its last assignment.
+    /// Unlike readiness, this stays true while the group has no master.
+    pub fn was_in_sync(&self) -> bool {
+        self.caught_up.load(Ordering::SeqCst)
+            && self.assignment().is_some_and(|latest| latest.group.set.contains(&self.member))
+    }
+
     /// Returns whether any request to the controllers has completed, successfully or not.
     pub(in crate::role) fn has_contacted_controllers(&self) -> bool {
         self.assignment().is_some() || self.last_error.borrow().is_some()
