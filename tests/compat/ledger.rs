@@ -2,10 +2,12 @@
 
 mod events;
 mod local_cluster;
+mod ordered;
 mod schedule;
 mod shape;
 
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use testkit::campaign::{seed, size};
@@ -13,7 +15,7 @@ use tests::application_ledger::report::Repeats;
 use tests::application_ledger::workload::{Workload, local_command};
 
 use events::Events;
-use local_cluster::LocalCluster;
+use local_cluster::{LocalCluster, SMALL_MEMORY};
 use shape::Shape;
 
 const CAMPAIGN: Duration = Duration::from_secs(20 * 60);
@@ -37,11 +39,8 @@ fn no_message_is_repeated_after_its_acknowledgement_in_fifty_failovers() {
 
 /// Runs the workload during a schedule of events, and checks its record.
 fn run(shape: Shape, schedule: impl FnOnce(&mut Events<'_>) -> Result<(), String>) {
-    // It is removed only after a success, so that a panic also leaves the logs.
-    let dir = tempfile::Builder::new().prefix("gantry-ledger-").tempdir().unwrap().keep();
-    println!("seed {}; the record and the logs are in {}", seed(), dir.display());
-
-    let cluster = LocalCluster::start(&shape.manifest(), &dir);
+    let dir = create_dir();
+    let cluster = LocalCluster::start(&shape.manifest(), &dir, SMALL_MEMORY);
     // Each message causes about a dozen deliveries. Several campaigns must fit on two cores with unoptimised servers.
     let interval = Duration::from_millis(size(1_000, 2_000));
     let mut workload = Workload::start(local_command(&cluster.addresses(), interval, &dir), &dir);
@@ -58,4 +57,11 @@ fn run(shape: Shape, schedule: impl FnOnce(&mut Events<'_>) -> Result<(), String
     assert!(failures.is_empty(), "{}\nthe record and the logs are in {}", failures.join("\n"), dir.display());
     print!("{}", fs::read_to_string(dir.join("report.json")).unwrap());
     fs::remove_dir_all(dir).unwrap();
+}
+
+/// The caller removes the directory only after a success, so that a panic also leaves the logs.
+fn create_dir() -> PathBuf {
+    let dir = tempfile::Builder::new().prefix("gantry-ledger-").tempdir().unwrap().keep();
+    println!("seed {}; the record and the logs are in {}", seed(), dir.display());
+    dir
 }

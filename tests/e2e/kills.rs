@@ -127,7 +127,7 @@ fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
 }
 
 /// Kills every operator, at once and as new pods, so that Kubernetes does not wait before it starts them again.
-fn kill_operator(kube: &Kube) {
+pub fn kill_operator(kube: &Kube) {
     kube.ctl(&format!("delete pod -n {SYSTEM} -l app.kubernetes.io/name=gantry-operator --force --grace-period=0 --wait=false"));
 }
 

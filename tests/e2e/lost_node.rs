@@ -3,7 +3,7 @@
 //!
 //! `E2E_ROWS` selects rows of the table by name, and `E2E_CUTS` is the number of cuts in each.
 
-mod application;
+pub mod application;
 mod operator;
 mod rows;
 mod run;

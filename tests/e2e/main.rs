@@ -29,6 +29,7 @@ mod load;
 mod lost_node;
 mod migrate;
 mod operators;
+mod ordered;
 mod orphans;
 mod production;
 mod proxy;
@@ -97,12 +98,15 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "takeover", round: 6, run: takeover::takeover },
     Scenario { name: "production", round: 7, run: production::production },
     Scenario { name: "deleted-node", round: 8, run: deleted_node::deleted_node },
-    Scenario { name: "upgrade", round: 9, run: upgrade::upgrade },
-    Scenario { name: PAUSES, round: 10, run: lost_node::table },
+    Scenario { name: "ordered", round: 9, run: ordered::kills },
+    Scenario { name: "ordered-upgrade", round: 10, run: ordered::upgrade },
+    Scenario { name: "upgrade", round: 11, run: upgrade::upgrade },
+    Scenario { name: PAUSES, round: 12, run: lost_node::table },
 ];
 
 /// Too long for every run: `E2E` has to name them.
-const ON_REQUEST: &[&str] = &["migrate", "takeover", "production", "deleted-node", "upgrade", PAUSES];
+const ON_REQUEST: &[&str] =
+    &["migrate", "takeover", "production", "deleted-node", "ordered", "ordered-upgrade", "upgrade", PAUSES];
 
 /// The scenario that needs a fourth node. The others expect three.
 const PAUSES: &str = "pauses";
@@ -211,7 +215,7 @@ fn print_results(outcomes: &[Outcome]) {
             Ok(text) => ("ok", text.as_str()),
             Err(why) => ("FAILED", why.lines().next().unwrap_or_default()),
         };
-        println!("{status:6} {name:12} {:4.0} s  {text}", time.as_secs_f64());
+        println!("{status:6} {name:15} {:4.0} s  {text}", time.as_secs_f64());
     }
     let failed = outcomes.iter().filter(|outcome| outcome.summary.is_err()).count();
     println!("{} passed, {failed} failed", outcomes.len() - failed);

@@ -11,9 +11,16 @@ use crate::kube::{Kube, run, script, until};
 use crate::load::{Login, Options};
 use crate::say;
 
-/// The commit of the earlier release, and its version.
-const RELEASE: (&str, &str) = ("1941b8b", "0.1.0");
-const UPGRADE: &str = "upgrade gantry-operator charts/gantry-operator --reset-then-reuse-values";
+/// An earlier release.
+pub struct Release {
+    pub commit: &'static str,
+    pub version: &'static str,
+    /// The prefix of its images, below `docker.io/`.
+    pub prefix: &'static str,
+}
+
+const RELEASE: Release = Release { commit: "1941b8b", version: "0.1.0", prefix: PREFIX };
+pub const UPGRADE: &str = "upgrade gantry-operator charts/gantry-operator --reset-then-reuse-values";
 const MORE: &str = "    replication: { mode: Controller }
   deletion: { protection: true }
   tls: { internal: Required }
@@ -22,9 +29,9 @@ const MORE: &str = "    replication: { mode: Controller }
 ";
 
 pub fn upgrade(kube: &Kube, namespace: &str) -> String {
-    install_release(kube);
+    install_release(kube, &RELEASE);
     create_admin(kube, namespace, "admin");
-    let more = format!("{MORE}  version: {}\n", RELEASE.1);
+    let more = format!("{MORE}  version: {}\n", RELEASE.version);
     let manifest =
         Manifest { name_servers: 2, groups: 2, replicas: 3, more: &more, ..Manifest::named("old") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
@@ -39,7 +46,7 @@ pub fn upgrade(kube: &Kube, namespace: &str) -> String {
     });
     cluster.until_settled(3 * LONG);
     let restarted = cluster.identities("").iter().filter(|(name, pod)| pods.get(*name) != Some(pod)).count();
-    assert_eq!(cluster.status()["version"], RELEASE.1);
+    assert_eq!(cluster.status()["version"], RELEASE.version);
     say!("upgrade", "the operator is upgraded; {restarted} pods restarted");
 
     cluster.patch(&format!("{{\"version\": \"{VERSION}\"}}"));
@@ -56,17 +63,18 @@ pub fn upgrade(kube: &Kube, namespace: &str) -> String {
     protection_outlives_the_release(&cluster);
     format!(
         "operator ({restarted} pods restarted) and cluster from {} to {VERSION}; {}",
-        RELEASE.0,
+        RELEASE.commit,
         ledger.summary()
     )
 }
 
 /// Checks that the release's operator can reconcile a cluster that this one has created, and upgrades again.
 fn roll_back_the_operator(kube: &Kube, namespace: &str) {
-    let more = format!("  tls: {{}}\n  version: {}\n", RELEASE.1);
+    let more = format!("  tls: {{}}\n  version: {}\n", RELEASE.version);
     let cluster = Cluster::ready(kube, namespace, &Manifest { more: &more, ..Manifest::named("new") });
     let trusted = authority(&cluster);
-    for (command, version, replicas) in [("rollback gantry-operator 1", RELEASE.1, 3), (UPGRADE, VERSION, 2)]
+    for (command, version, replicas) in
+        [("rollback gantry-operator 1", RELEASE.version, 3), (UPGRADE, VERSION, 2)]
     {
         helm(&format!("{command} -n {SYSTEM} --wait"));
         cluster.patch(&format!("{{\"brokers\": {{\"replicasPerGroup\": {replicas}}}}}"));
@@ -77,23 +85,25 @@ fn roll_back_the_operator(kube: &Kube, namespace: &str) {
 }
 
 /// Replaces the operator, the CRDs and the policies by those of the release.
-fn install_release(kube: &Kube) {
-    let gantry = PathBuf::from(run(Command::new(root().join("tests/released/build")).arg(RELEASE.0)).trim());
+pub fn install_release(kube: &Kube, release: &Release) {
+    let Release { commit, version, prefix } = release;
+    let gantry = PathBuf::from(run(Command::new(root().join("tests/released/build")).arg(commit)).trim());
     let directory = tempfile::tempdir().expect("a temporary directory");
-    for name in ["gantry-operator", "gantry-broker", "gantry-namesrv", "gantry-controller"] {
+    for name in ["gantry-operator", "gantry-broker", "gantry-namesrv", "gantry-controller", "gantry-proxy"] {
         let (archive, mut pack) = (directory.path().join(name), tests::command::script("kube/program-image"));
-        run(pack.arg(gantry.with_file_name(name)).arg(format!("library/{name}:{}", RELEASE.1)).arg(&archive));
+        let image = format!("{}{name}:{version}", prefix.trim_start_matches("docker.io/"));
+        run(pack.arg(gantry.with_file_name(name)).arg(image).arg(&archive));
         run(script().arg("load").arg(archive));
     }
     kube.ctl("delete crd rocketmqclusters.gantry.rs rocketmqtopics.gantry.rs rocketmqconsumergroups.gantry.rs rocketmqusers.gantry.rs --timeout=300s");
     helm(&format!("uninstall gantry-operator -n {SYSTEM} --wait"));
     kube.ctl("delete validatingadmissionpolicy,validatingadmissionpolicybinding gantry-deletion-protection gantry-key-validation");
-    install(&gantry.with_file_name("charts/gantry-operator").display().to_string());
+    install(&gantry.with_file_name("charts/gantry-operator").display().to_string(), prefix);
 }
 
-fn install(chart: &str) {
+fn install(chart: &str, prefix: &str) {
     helm(&format!(
-        "install gantry-operator {chart} -n {SYSTEM} --set image.prefix={PREFIX} --set logging.format=Text --wait"
+        "install gantry-operator {chart} -n {SYSTEM} --set image.prefix={prefix} --set logging.format=Text --wait"
     ));
 }
 
@@ -107,7 +117,7 @@ fn protection_outlives_the_release(cluster: &Cluster<'_>) {
     crate::kube::during("the cluster stays protected", std::time::Duration::from_secs(5), || {
         is_protected().then_some(()).ok_or_else(|| "it can be deleted".to_owned())
     });
-    install("charts/gantry-operator");
+    install("charts/gantry-operator", PREFIX);
     for enabled in [false, true] {
         let value = format!("gantry-crds.deletionProtection.enabled={enabled}");
         helm(&format!("{UPGRADE} -n {SYSTEM} --set {value}"));

@@ -1,12 +1,14 @@
 //! The ledger at the application: what official clients sent, compared with what each consumer group received. Nothing
-//! here knows how the cluster runs or what happens to it.
+//! here knows how the cluster runs.
 //!
 //! The [`workload`] writes a [`record`], from which the [`checker`] derives a [`report`]. [`outage`] measures a
-//! single fault.
+//! single fault, and [`keys`] the moves and pauses of keys. [`ordered`] has the schedules that run on any platform.
 
 pub mod checker;
+pub mod keys;
 mod messages;
 mod order;
+pub mod ordered;
 pub mod outage;
 mod pauses;
 pub mod record;

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use testkit::random::Random;
+use tests::application_ledger::ordered::broker_name;
 use tests::application_ledger::workload::{SWITCHING_GROUPS, Workload};
 
-use super::local_cluster::{LocalCluster, broker_name};
+use super::local_cluster::{LocalCluster, SMALL_MEMORY};
 use super::shape::{Replication, Shape};
 
 /// A drain waits for default clients, which can need two refreshes of their routes and a rebalance to find a queue.
@@ -80,7 +81,7 @@ impl<'a> Events<'a> {
     /// Restarts everything. No edit may be pending, because a new `gantry up` may not report its end.
     pub fn restart(&mut self, is_clean: bool) {
         self.announce(if is_clean { "stop and start everything" } else { "kill and start everything" });
-        self.cluster.restart(is_clean);
+        self.cluster.restart(is_clean, SMALL_MEMORY);
         self.announce("the cluster is ready");
     }
 

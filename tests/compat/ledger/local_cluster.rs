@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
@@ -12,6 +14,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use testkit::ports::Slot;
 use testkit::wait::until;
+use tests::application_ledger::ordered::broker_name;
 use tests::application_ledger::workload::Addresses;
 use tests::command::{self, Environment};
 use tests::pending_messages::now_ms;
@@ -19,7 +22,7 @@ use tests::process::{KillOnDrop, Process};
 
 /// Brokers treat a tenth of this as recent, which the workload writes in seconds. Older messages are read from slaves,
 /// and are skipped by a consumer group that the broker takes for a new one.
-const APPARENT_MEMORY_BYTES: u64 = 100_000;
+pub const SMALL_MEMORY: Environment<'static> = Environment::ApparentMemory(100_000);
 const BROKER_PREFIX: &str = "ledger-broker-";
 
 pub struct LocalCluster {
@@ -51,18 +54,15 @@ enum Edit {
     Applied,
 }
 
-pub fn broker_name(group: u32) -> String {
-    format!("{BROKER_PREFIX}{group}")
-}
-
 impl LocalCluster {
     /// Starts the cluster in `dir`, and waits until it is ready.
-    pub fn start(manifest: &str, dir: &Path) -> LocalCluster {
+    pub fn start(manifest: &str, dir: &Path, environment: Environment<'_>) -> LocalCluster {
         fs::write(dir.join("cluster.yaml"), manifest).unwrap();
         let slot = Slot::take();
         let state = Arc::default();
 
-        let cluster = LocalCluster { gantry: launch(dir, &slot, &state), dir: dir.to_owned(), slot, state };
+        let gantry = launch(dir, &slot, &state, environment);
+        let cluster = LocalCluster { gantry, dir: dir.to_owned(), slot, state };
         cluster.addresses();
         cluster
     }
@@ -81,6 +81,15 @@ impl LocalCluster {
         let draft = self.dir.join("cluster.yaml.new");
         fs::write(&draft, manifest).unwrap();
         fs::rename(draft, self.dir.join("cluster.yaml")).unwrap();
+    }
+
+    /// Returns the cluster with its status from the control socket. Unlike `gantry explain`, this causes no reconcile.
+    pub fn latest(&self) -> io::Result<Value> {
+        let name = format!("gantry-{}-{}.sock", rustix::process::geteuid().as_raw(), 9876 + self.slot.offset);
+        let mut socket = UnixStream::connect(std::env::temp_dir().join(name))?;
+        socket.write_all(br#""latest""#)?;
+        socket.shutdown(Shutdown::Write)?;
+        Ok(serde_json::from_str(&io::read_to_string(socket)?)?)
     }
 
     /// Returns what the last edit waits for, or `None` once it is applied.
@@ -117,7 +126,7 @@ impl LocalCluster {
     }
 
     /// Stops all processes, cleanly or as a crash would, and waits until the cluster is ready again.
-    pub fn restart(&mut self, is_clean: bool) {
+    pub fn restart(&mut self, is_clean: bool, environment: Environment<'_>) {
         if is_clean {
             self.runner().signal(Signal::TERM);
             until("gantry up to stop", || !self.runner().is_running());
@@ -125,7 +134,7 @@ impl LocalCluster {
         self.kill();
 
         self.state().addresses = None;
-        self.gantry = launch(&self.dir, &self.slot, &self.state);
+        self.gantry = launch(&self.dir, &self.slot, &self.state, environment);
         self.addresses();
     }
 
@@ -146,7 +155,7 @@ impl LocalCluster {
         self.gantry.wait().unwrap();
     }
 
-    fn runner(&self) -> Process {
+    pub fn runner(&self) -> Process {
         Process(self.gantry.id())
     }
 
@@ -161,9 +170,8 @@ impl Drop for LocalCluster {
     }
 }
 
-fn launch(dir: &Path, slot: &Slot, state: &Arc<Mutex<State>>) -> KillOnDrop {
+fn launch(dir: &Path, slot: &Slot, state: &Arc<Mutex<State>>, environment: Environment<'_>) -> KillOnDrop {
     let arguments = ["--output=json", "--no-console"].map(str::to_owned);
-    let environment = Environment::ApparentMemory(APPARENT_MEMORY_BYTES);
     let mut gantry =
         command::up(&dir.join("cluster.yaml"), &dir.join("data"), slot.offset, environment, &arguments);
 

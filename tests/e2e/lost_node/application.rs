@@ -5,7 +5,7 @@ use std::fs::File;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use tests::application_ledger::outage::{Effect, LONGEST_USUAL_GAP, Period};
 use tests::application_ledger::record::Record;
@@ -54,11 +54,6 @@ pub struct Application {
 struct ClientLogs {
     namespace: String,
     file: PathBuf,
-}
-
-/// Returns the time since 1970, as in the record.
-pub fn now() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970")
 }
 
 impl Kind {
@@ -139,7 +134,7 @@ impl Application {
     }
 
     /// Lets the consumers catch up, and returns what the ledger finds.
-    pub fn finish(self) -> Vec<String> {
+    pub fn finish(mut self) -> Vec<String> {
         let failures = self.workload.finish(Repeats::UntilSyncAck);
         drop(self.logs);
         failures
@@ -175,7 +170,8 @@ fn clients(row: &Row) -> Vec<(String, Kind)> {
     (1..=row.copies).flat_map(round).collect()
 }
 
-fn create_pod(cluster: &Cluster<'_>, name: &str, node: u32) {
+/// Creates a pod in which the application can run.
+pub fn create_pod(cluster: &Cluster<'_>, name: &str, node: u32) {
     let more = format!(
         "    name: application
     env: [ {{ name: MAIN, value: ledger.Main }} ]
@@ -186,7 +182,7 @@ fn create_pod(cluster: &Cluster<'_>, name: &str, node: u32) {
 }
 
 /// Returns the pod's IP address.
-fn until_running(cluster: &Cluster<'_>, name: &str) -> String {
+pub fn until_running(cluster: &Cluster<'_>, name: &str) -> String {
     until(&format!("pod {name} runs"), LONG, || {
         let pod = cluster.pod(name).filter(is_ready).ok_or("it is not ready")?;
         Ok(pod["status"]["podIP"].as_str().ok_or("it has no address")?.to_owned())
@@ -194,12 +190,17 @@ fn until_running(cluster: &Cluster<'_>, name: &str) -> String {
 }
 
 fn command(cluster: &Cluster<'_>, row: &Row, pod: &str, clients: &[(String, Kind)]) -> Command {
+    let mut command = ledger_command(cluster, pod, INTERVAL);
+    command.arg(row.apart.as_millis().to_string()).args(clients.iter().map(|(name, _)| name));
+    command
+}
+
+/// Returns the command that runs the application in a pod, without the arguments that select its clients.
+pub fn ledger_command(cluster: &Cluster<'_>, pod: &str, interval: Duration) -> Command {
     let Addresses { name_servers, proxy } = addresses(cluster);
 
     let mut command = exec(&cluster.namespace, pod);
-    command.args(["clients", "ledger", &name_servers, &proxy]);
-    command.args([INTERVAL, row.apart].map(|time| time.as_millis().to_string()));
-    command.args(clients.iter().map(|(name, _)| name));
+    command.args(["clients", "ledger", &name_servers, &proxy, &interval.as_millis().to_string()]);
     command
 }
 

@@ -8,8 +8,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use tests::application_ledger::outage::LONGEST_USUAL_GAP;
+use tests::application_ledger::record::now;
 
-use super::application::{Application, Kind, Sample, now};
+use super::application::{Application, Kind, Sample};
 use super::rows::{Fault, Row};
 use super::servers::{self, Master};
 use super::table::{Cut, Outcome};

@@ -35,7 +35,9 @@ fn check_producer(record: &Record<'_>, name: &str) -> ProducerReport {
         acknowledged: entries()
             .filter(|e| matches!(e, Entry::Sent { producer, .. } if *producer == name))
             .count(),
-        failed: entries().filter(|entry| *entry == Entry::Unsent { producer: name }).count(),
+        failed: entries()
+            .filter(|entry| matches!(entry, Entry::Unsent { producer, .. } if *producer == name))
+            .count(),
         longest_pause: pauses::of_producer(record, name),
     }
 }

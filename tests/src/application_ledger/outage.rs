@@ -77,7 +77,9 @@ impl<'a> Period<'a> {
             self.pause(progress.iter().filter(|step| step.queue.split('/').next() == Some(broker)))
         };
 
-        let failed = self.entries().filter(|(_, entry)| *entry == Entry::Unsent { producer: name });
+        let failed = self
+            .entries()
+            .filter(|(_, entry)| matches!(entry, Entry::Unsent { producer, .. } if *producer == name));
         Effect {
             pauses: brokers.iter().map(|broker| (broker.clone(), pause(broker))).collect(),
             failures: failed.map(|(time, _)| time - self.times.start).collect(),

@@ -15,7 +15,7 @@
 //! | `event TEXT`, `note TEXT` | what the test did; what a client reported. Both are only for the reader |
 //! | `end LINES` | the last line, with the number of lines before it |
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How long before and after its send an event counts as part of a message's history.
 const NEARBY: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ pub(super) enum Entry<'a> {
     Stop,
     Send { producer: &'a str, id: &'a str, kind: SendKind<'a> },
     Sent { producer: &'a str, id: &'a str },
-    Unsent { producer: &'a str },
+    Unsent { producer: &'a str, id: &'a str },
     Commit { id: &'a str },
     Rollback { id: &'a str },
     Delivery { group: &'a str, id: &'a str, place: Option<Place<'a>>, is_consumed: bool },
@@ -126,6 +126,11 @@ impl<'a> Record<'a> {
     }
 }
 
+/// Returns the time since 1970, as in the record.
+pub fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970")
+}
+
 /// Returns the lines of a record's text from a time on, without parsing the earlier ones.
 pub fn since(text: &str, time: Duration) -> &str {
     let recent =
@@ -176,7 +181,7 @@ fn parse_line(line: &str) -> Option<Line<'_>> {
             Entry::Send { producer, id, kind: SendKind::Ordered { key } }
         }
         ["sent", producer, id] => Entry::Sent { producer, id },
-        ["unsent", producer, _] => Entry::Unsent { producer },
+        ["unsent", producer, id] => Entry::Unsent { producer, id },
         ["commit", id] => Entry::Commit { id },
         ["rollback", id] => Entry::Rollback { id },
         [result @ ("consumed" | "failed"), group, id, place] => {

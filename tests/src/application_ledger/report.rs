@@ -22,7 +22,7 @@ pub enum Finding {
     AfterRollback,
     /// It overtook an earlier message with the same key in the same queue.
     Reordered,
-    /// It overtook one in another queue. A change of the broker groups moves keys, so this fails no run yet.
+    /// It overtook one in another queue.
     ReorderedByMove,
     /// It was delivered again after the application had consumed it.
     Repeated,
@@ -103,8 +103,8 @@ impl Finding {
             Finding::Undelivered
             | Finding::DeadWithoutFailure
             | Finding::AfterRollback
-            | Finding::Reordered => true,
-            Finding::ReorderedByMove => false,
+            | Finding::Reordered
+            | Finding::ReorderedByMove => true,
             Finding::RepeatedAfterSyncAck => repeats != Repeats::Allowed,
             Finding::Repeated | Finding::RepeatedAfterAsyncAck => repeats == Repeats::Forbidden,
         }

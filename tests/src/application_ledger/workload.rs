@@ -100,6 +100,11 @@ impl Workload {
         self.send(&format!("switch {group}"));
     }
 
+    /// Keeps a remoting push consumer some seconds behind on these broker groups, and on no other.
+    pub fn lag(&mut self, group: &str, broker_names: &[String]) {
+        self.send(&format!("lag {group} {}", broker_names.join(" ")));
+    }
+
     /// Adds what the test does to the record.
     pub fn record_event(&mut self, text: &str) {
         self.send(&format!("event {text}"));
@@ -118,7 +123,7 @@ impl Workload {
     /// Stops the producers, lets all consumer groups catch up, and checks the record. Prints the table, writes
     /// `report.json`, and returns why the run fails.
     #[must_use]
-    pub fn finish(mut self, repeats: Repeats) -> Vec<String> {
+    pub fn finish(&mut self, repeats: Repeats) -> Vec<String> {
         self.send("stop");
         self.catch_up();
 

@@ -131,11 +131,9 @@ fn a_reordering_within_a_queue_fails() {
 }
 
 #[test]
-fn a_reordering_across_queues_is_only_reported() {
+fn a_reordering_across_queues_fails() {
     let text = edited(IN_ORDER, "consumed c second other/1@0\nconsumed c first b/1@0");
-
-    assert_eq!(failures(&text, Repeats::Forbidden), [""; 0]);
-    assert_eq!(report(&text).count(Finding::ReorderedByMove), 1);
+    assert_eq!(failures(&text, Repeats::Allowed), ["c: 1 reordered_by_move"]);
 }
 
 #[test]

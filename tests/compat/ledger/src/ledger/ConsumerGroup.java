@@ -15,6 +15,7 @@ final class ConsumerGroup {
     static final String NO_PLACE = "-";
     private static final int ALWAYS_FAILS_ONE_IN = 23;
     private static final int FAILS_ONCE_ONE_IN = 7;
+    private static final long LAG_MS = 3_000;
 
     interface Sdk {
         /** Starts a consumer, and returns the task that closes it. */
@@ -27,6 +28,8 @@ final class ConsumerGroup {
     private final Set<String> probes = ConcurrentHashMap.newKeySet();
     private final Set<String> failedOnce = ConcurrentHashMap.newKeySet();
     private volatile boolean failsSome = true;
+    private volatile boolean isOrderly;
+    private volatile List<String> laggingBrokers = List.of();
     /** Owns the fields below. Closing a consumer can take half a minute, which must not delay other commands. */
     private final ExecutorService lifecycle = Executors.newSingleThreadExecutor();
     private int switches;
@@ -35,6 +38,7 @@ final class ConsumerGroup {
     ConsumerGroup(String name, Topic topic, Sdk... sdks) {
         this.name = name;
         this.topic = topic;
+        this.isOrderly = topic == Topic.ORDERED;
         this.sdks = List.of(sdks);
         Journal.write("consumer", name, topic.title);
     }
@@ -43,6 +47,27 @@ final class ConsumerGroup {
     ConsumerGroup withoutFailures() {
         failsSome = false;
         return this;
+    }
+
+    /** Makes the group orderly, whatever the type of its topic. */
+    ConsumerGroup orderly() {
+        isOrderly = true;
+        return this;
+    }
+
+    boolean isOrderly() {
+        return isOrderly;
+    }
+
+    /** Makes a remoting push consumer lag on these broker groups only. With the same lag on all, no message would overtake another. */
+    void lagOn(List<String> brokers) {
+        laggingBrokers = brokers;
+    }
+
+    void awaitLag(String broker, long storeTimeMs) {
+        if (laggingBrokers.contains(broker)) {
+            Tasks.runOrExit(() -> Thread.sleep(Math.max(0, storeTimeMs + LAG_MS - System.currentTimeMillis())));
+        }
     }
 
     void goOnline() {
@@ -63,7 +88,7 @@ final class ConsumerGroup {
 
     /** Returns the time between the attempts of a gRPC consumer. It is shorter where a retry blocks a queue. */
     Duration retryDelay() {
-        return Duration.ofSeconds(topic == Topic.ORDERED ? 1 : 2);
+        return Duration.ofSeconds(isOrderly ? 1 : 2);
     }
 
     /** Returns the time between two receives of a simple consumer. It lets a message that fails have others behind it in its batch. */

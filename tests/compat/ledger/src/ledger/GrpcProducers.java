@@ -23,8 +23,7 @@ final class GrpcProducers {
 
         return List.of(
             plain("grpc", producer),
-            Sender.sync("grpc-fifo", Sender.Kind.ORDERED,
-                message -> producer.send(builder(Topic.ORDERED, message).setMessageGroup(message.key()).build())),
+            fifo("grpc-fifo", Topic.ORDERED, producer),
             Sender.sync("grpc-transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(producer, message)));
     }
 
@@ -38,6 +37,11 @@ final class GrpcProducers {
 
     static Sender plain(String name, Producer producer) {
         return Sender.sync(name, Sender.Kind.PLAIN, message -> producer.send(builder(Topic.PLAIN, message).build()));
+    }
+
+    static Sender fifo(String name, Topic topic, Producer producer) {
+        return Sender.sync(name, Sender.Kind.ORDERED, topic,
+            message -> producer.send(builder(topic, message).setMessageGroup(message.key()).build()));
     }
 
     private static MessageBuilder builder(Topic topic, Sender.Outgoing message) {

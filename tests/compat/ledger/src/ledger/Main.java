@@ -12,11 +12,13 @@ import java.util.Map;
  * An application with every kind of official Java client. It writes what they do to standard output, and judges nothing.
  * Arguments: the name servers, the proxy's endpoints, and the mean time in ms between two messages of a producer.
  * They may be followed by a time in ms and the names of {@link NamedClients}, which then start that far apart instead.
+ * Or they are followed by "keys" and a {@link Topic}, for ordered producers in every language. The time is then that of one key.
  * Each line of input is a command, and the end of input ends the record.
  *
  * <pre>
  * offline GROUP, online GROUP   closes or starts the group's consumer
  * switch GROUP                  replaces it with a consumer of the group's other SDK
+ * lag GROUP [BROKER...]         keeps its consumer some seconds behind on these broker groups, and on no other
  * event TEXT, acks sync|async   are copied to the record
  * stop                          stops the producers, and starts all consumers that are offline
  * audit                         lists the dead letters
@@ -44,6 +46,8 @@ public final class Main {
             long intervalMs = Long.parseLong(arguments[2]);
             if (arguments.length == 3) {
                 main.startAll(intervalMs);
+            } else if (arguments[3].equals("keys")) {
+                main.startKeys(intervalMs, Topic.valueOf(arguments[4]));
             } else {
                 main.startNamed(intervalMs, Long.parseLong(arguments[3]), List.of(arguments).subList(4, arguments.length));
             }
@@ -107,16 +111,44 @@ public final class Main {
         senders.forEach(sender -> sender.start(intervalMs, NamedClients.BURST));
     }
 
+    /** tests/src/application_ledger/ordered.rs expects these clients. */
+    private void startKeys(long intervalMs, Topic topic) throws Exception {
+        RemotingConsumers remoting = new RemotingConsumers(addresses);
+        add(new ConsumerGroup("java-orderly", topic, remoting::orderly).orderly().withoutFailures());
+        add(new ConsumerGroup("grpc-fifo-push", topic, new GrpcConsumers(addresses)::push).orderly().withoutFailures());
+        boolean hasUnorderedClients = topic != Topic.PLAIN;
+        if (hasUnorderedClients) {
+            add(new ConsumerGroup("push", Topic.PLAIN, remoting::push).withoutFailures());
+        }
+
+        Setup.createTopicsAndGroups(addresses, groups.values(), QUEUES);
+        groups.values().forEach(ConsumerGroup::goOnline);
+        senders.add(Sender.sync("java-4", Sender.Kind.ORDERED, topic, ChildProducer.java4(addresses, topic)));
+        senders.add(RemotingProducers.ordered("java-5", topic, RemotingProducers.start("java-5", addresses)));
+        senders.add(Sender.sync("go", Sender.Kind.ORDERED, topic, ChildProducer.go(addresses, topic)));
+        senders.add(GrpcProducers.fifo("grpc", topic, GrpcProducers.start(addresses)));
+        Setup.awaitConsumers(addresses, groups.values());
+
+        Journal.write("start");
+        senders.forEach(sender -> sender.startEachKey(intervalMs));
+        if (hasUnorderedClients) {
+            Sender unordered = RemotingProducers.sync("sync", RemotingProducers.start("sync", addresses));
+            senders.add(unordered);
+            unordered.start(intervalMs / QUEUES, 1);
+        }
+    }
+
     private void add(ConsumerGroup group) {
         groups.put(group.name, group);
     }
 
     private void execute(String line) throws Exception {
-        String[] words = line.split(" ", 2);
+        String[] words = line.split(" ");
         switch (words[0]) {
             case "offline" -> groups.get(words[1]).goOffline();
             case "online" -> groups.get(words[1]).goOnline();
             case "switch" -> groups.get(words[1]).switchSdk();
+            case "lag" -> groups.get(words[1]).lagOn(List.of(words).subList(2, words.length));
             case "event", "acks" -> Journal.write(line);
             case "stop" -> stop();
             case "audit" -> DeadLetters.audit(addresses, groups.keySet());

@@ -31,7 +31,7 @@ record NamedClients(Addresses addresses) {
         return switch (kind(name)) {
             case "sync" -> RemotingProducers.sync(name, RemotingProducers.start(name, addresses));
             case "async" -> RemotingProducers.async(name, RemotingProducers.start(name, addresses));
-            case "ordered" -> RemotingProducers.ordered(name, RemotingProducers.start(name, addresses));
+            case "ordered" -> RemotingProducers.ordered(name, Topic.ORDERED, RemotingProducers.start(name, addresses));
             case "grpc" -> GrpcProducers.plain(name, GrpcProducers.start(addresses));
             default -> throw new IllegalArgumentException("unknown kind of client: " + name);
         };

@@ -63,6 +63,7 @@ record RemotingConsumers(Addresses addresses) {
     }
 
     private static boolean process(ConsumerGroup group, MessageExt message, MessageQueue source) {
+        group.awaitLag(source.getBrokerName(), message.getStoreTimestamp());
         boolean isRetry = !source.getTopic().equals(group.topic.title);
         return group.process(id(message), isRetry ? ConsumerGroup.NO_PLACE : place(message));
     }

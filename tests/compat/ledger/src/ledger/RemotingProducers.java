@@ -34,7 +34,7 @@ final class RemotingProducers {
         return List.of(
             sync("sync", producer),
             async("async", producer),
-            ordered("ordered", producer),
+            ordered("ordered", Topic.ORDERED, producer),
             Sender.sync("delayed", Sender.Kind.PLAIN, message -> sendDelayed(producer, message)),
             Sender.sync("transactional", Sender.Kind.TRANSACTION, message -> sendInTransaction(transactional, message)));
     }
@@ -54,8 +54,8 @@ final class RemotingProducers {
         return Sender.async(name, message -> sendAsync(producer, message));
     }
 
-    static Sender ordered(String name, DefaultMQProducer producer) {
-        return Sender.sync(name, Sender.Kind.ORDERED, message -> sendOrdered(producer, message));
+    static Sender ordered(String name, Topic topic, DefaultMQProducer producer) {
+        return Sender.sync(name, Sender.Kind.ORDERED, topic, message -> sendOrdered(producer, topic, message));
     }
 
     private static Message plain(Sender.Outgoing message) {
@@ -90,8 +90,8 @@ final class RemotingProducers {
         return done;
     }
 
-    private static void sendOrdered(DefaultMQProducer producer, Sender.Outgoing message) throws Exception {
-        Message ordered = new Message(Topic.ORDERED.title, message.body());
+    private static void sendOrdered(DefaultMQProducer producer, Topic topic, Sender.Outgoing message) throws Exception {
+        Message ordered = new Message(topic.title, message.body());
         // gRPC consumers get this property as the message group, within which they keep the order.
         MessageAccessor.putProperty(ordered, MessageConst.PROPERTY_SHARDING_KEY, message.key());
         requireOk(producer.send(ordered, new SelectMessageQueueByHash(), message.key()));

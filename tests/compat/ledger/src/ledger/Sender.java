@@ -1,6 +1,8 @@
 package ledger;
 
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Phaser;
 import java.util.concurrent.ThreadLocalRandom;
@@ -8,6 +10,7 @@ import java.util.concurrent.ThreadLocalRandom;
 /** Sends numbered messages through one producer, and records each result. */
 final class Sender {
     private static final long RETRY_PAUSE_MS = 200;
+    /** tests/src/application_ledger/ordered.rs expects this number. */
     private static final int KEYS = 8;
 
     enum Kind { PLAIN, ORDERED, TRANSACTION }
@@ -33,38 +36,57 @@ final class Sender {
     private final AsyncCall call;
     /** Its parties are the sends without a result, and the caller of awaitResults. */
     private final Phaser pending = new Phaser(1);
+    private final List<Thread> threads = new ArrayList<>();
     private volatile boolean isStopped;
     private long intervalMs;
     private int burst;
-    private Thread thread;
 
-    private Sender(String name, Kind kind, AsyncCall call) {
+    private Sender(String name, Kind kind, Topic topic, AsyncCall call) {
         this.name = name;
         this.kind = kind;
         this.call = call;
-        Journal.write("producer", name, (kind == Kind.ORDERED ? Topic.ORDERED : Topic.PLAIN).title);
+        Journal.write("producer", name, topic.title);
     }
 
     static Sender sync(String name, Kind kind, Call call) {
-        return new Sender(name, kind, message -> {
+        return sync(name, kind, kind == Kind.ORDERED ? Topic.ORDERED : Topic.PLAIN, call);
+    }
+
+    static Sender sync(String name, Kind kind, Topic topic, Call call) {
+        return new Sender(name, kind, topic, message -> {
             call.send(message);
             return CompletableFuture.completedFuture(null);
         });
     }
 
     static Sender async(String name, AsyncCall call) {
-        return new Sender(name, Kind.PLAIN, call);
+        return new Sender(name, Kind.PLAIN, Topic.PLAIN, call);
     }
 
     /** Starts to send. An ordered producer sends {@code burst} messages of one key without a pause. */
     void start(long intervalMs, int burst) {
         this.intervalMs = intervalMs;
         this.burst = burst;
-        thread = Tasks.spawn(name, () -> {
+        threads.add(Tasks.spawn(name, () -> {
             for (int number = 0; !isStopped; number++) {
                 send(new Outgoing(name + "/" + number, number, name + "-" + number / burst % KEYS));
             }
-        });
+        }));
+    }
+
+    /** Starts to send with a thread for each key, so that a key that waits delays no other. The interval is that of one key. */
+    void startEachKey(long intervalMs) {
+        this.intervalMs = intervalMs;
+        this.burst = 1;
+        for (int index = 0; index < KEYS; index++) {
+            int first = index;
+            String key = name + "-" + index;
+            threads.add(Tasks.spawn(key, () -> {
+                for (int number = first; !isStopped; number += KEYS) {
+                    send(new Outgoing(name + "/" + number, number, key));
+                }
+            }));
+        }
     }
 
     void stop() {
@@ -72,7 +94,9 @@ final class Sender {
     }
 
     void awaitResults() throws InterruptedException {
-        thread.join();
+        for (Thread thread : threads) {
+            thread.join();
+        }
         pending.arriveAndAwaitAdvance();
     }
 

@@ -86,7 +86,7 @@ final class Setup {
 
         SubscriptionGroupConfig config = new SubscriptionGroupConfig();
         config.setGroupName(group.name);
-        config.setConsumeMessageOrderly(group.topic == Topic.ORDERED);
+        config.setConsumeMessageOrderly(group.isOrderly());
         config.setRetryMaxTimes(ConsumerGroup.RETRIES);
         config.getGroupRetryPolicy().setCustomizedRetryPolicy(new CustomizedRetryPolicy(delaysMs));
         return config;

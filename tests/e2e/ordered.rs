@@ -1,0 +1,101 @@
+//! Ordered producers in every language, while the broker groups change and while the cluster is upgraded.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+use testkit::campaign::seed;
+use tests::application_ledger::ordered::steps::Expected;
+use tests::application_ledger::ordered::{
+    INTERVAL, Platform, Run, Topic, manifest, results_dir, scaling, spec,
+};
+
+use crate::cluster::{Cluster, LONG};
+use crate::install::{NEXT_VERSION, PREFIX, SYSTEM, helm};
+use crate::kube::{Kube, script};
+use crate::lost_node::application::{create_pod, ledger_command, until_running};
+use crate::upgrade::{Release, UPGRADE, install_release};
+use crate::{diagnostics, kills, tools};
+
+const POD: &str = "application";
+const CLIENTS_NODE: u32 = 3;
+
+/// The last release without fixed queue lists. Its images have their own prefix, because a later build has the same version.
+const RELEASE: Release = Release { commit: "dd054b6c", version: "0.2.0", prefix: "docker.io/released/" };
+
+/// Scales out and in, and kills a master and the operator during each step.
+pub fn kills(kube: &Kube, namespace: &str) -> String {
+    run(kube, namespace, scaling::quick_spec(), |run| scaling::with_kills(run, seed()))
+}
+
+/// Upgrades the operator and then the cluster. It replaces the installation that the other scenarios share.
+pub fn upgrade(kube: &Kube, namespace: &str) -> String {
+    install_release(kube, &RELEASE);
+    let mut spec = spec("Controller");
+    spec["version"] = json!(RELEASE.version);
+    spec["image"] = json!({ "prefix": RELEASE.prefix });
+    spec["brokers"]["scaleOut"] = json!({ "readOnlyTime": "3s" });
+
+    run(kube, namespace, spec, |run| {
+        run.lag_on(&[0]);
+        run.begin("upgrade the operator", Expected::NO_MOVE);
+        helm(&format!("{UPGRADE} -n {SYSTEM} --set image.prefix={PREFIX} --wait"));
+        run.await_routes()?;
+        run.await_settled(2)?;
+
+        run.begin("upgrade the cluster", Expected::NO_MOVE);
+        run.platform.patch(&json!({ "version": NEXT_VERSION, "image": { "prefix": PREFIX } }).to_string());
+        run.platform.until_settled(3 * LONG);
+        assert_eq!(run.platform.status()["version"], NEXT_VERSION);
+        run.await_routes()?;
+
+        // This would move keys if the upgrade had not given the topic its list.
+        run.begin("scale 2 to 3", Expected::NO_MOVE);
+        run.platform.scale(3);
+        run.await_settled(3)?;
+        run.await_routes()
+    })
+}
+
+fn run(
+    kube: &Kube,
+    namespace: &str,
+    mut spec: Value,
+    schedule: impl FnOnce(&mut Run<'_, Cluster<'_>>) -> Result<(), String>,
+) -> String {
+    spec["controllers"]["replicas"] = json!(3);
+    let mut cluster = Cluster::apply(kube, namespace, &manifest(&spec));
+    create_pod(&cluster, POD, CLIENTS_NODE);
+    cluster.until_settled(LONG);
+    until_running(&cluster, POD);
+
+    let dir = results_dir(namespace);
+    let command = ledger_command(&cluster, POD, INTERVAL);
+    let failures = Run::start(&mut cluster, command, Topic::Fifo, &dir).execute(&dir, schedule);
+    diagnostics::save(kube, namespace, &dir);
+
+    assert!(failures.is_empty(), "{}\nthe record and the logs are in {}", failures.join("\n"), dir.display());
+    format!("nothing lost or reordered; see {}", dir.display())
+}
+
+impl Platform for Cluster<'_> {
+    fn cluster(&self) -> Value {
+        self.get().unwrap_or_default()
+    }
+
+    fn scale(&mut self, groups: u32) {
+        Cluster::scale(self, groups);
+    }
+
+    fn gantry(&self, arguments: &[&str]) -> Command {
+        tools::command(&self.namespace, arguments)
+    }
+
+    fn kill_member(&self, member: &str) -> bool {
+        let output = script().args(["kill", "-n", &self.namespace, member]).output();
+        output.is_ok_and(|output| output.status.success())
+    }
+
+    fn kill_operator(&mut self) {
+        kills::kill_operator(self.kube);
+    }
+}
