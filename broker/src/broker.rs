@@ -53,6 +53,7 @@ use crate::tables::users::Users;
 use crate::timer::Timers;
 use crate::transactions::TransactionContext;
 use crate::transactions::resolve::Transactions;
+use crate::writes::fence::Fence;
 use crate::writes::topic_cache::WritableQueues;
 
 /// State shared by all connections and background tasks of a broker.
@@ -105,6 +106,8 @@ pub struct Broker {
     pub unordered: UnorderedReaders,
     /// Cache of queues that have passed the send checks.
     pub writable_queues: WritableQueues,
+    /// Queues that are paused while their keys move.
+    pub fence: Fence,
     /// Requests relayed to clients that await a response.
     pub relay: Arc<Relay>,
     /// Subscriptions that consumers reported on request.
@@ -192,6 +195,7 @@ impl Broker {
             locks: QueueLocks::default(),
             unordered: UnorderedReaders::default(),
             writable_queues: WritableQueues::default(),
+            fence: Fence::default(),
             relay: Arc::new(Relay::new(config.max_relayed, memory.clone())),
             inquiries: Inquiries::default(),
             requesters: Requesters::default(),

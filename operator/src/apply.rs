@@ -117,6 +117,14 @@ impl Executor {
                     None => Ok(StepOutcome::RetryLater("a master has no address yet".to_owned())),
                 }
             }
+            Action::ChangeQueueLists(changes) => {
+                // One topic must not put the whole cluster into the backoff of failed reconciles.
+                let groups = view.addresses.groups();
+                let failures = self.members.change_queue_lists(&groups, changes).await;
+                let Some(first) = failures.values().next() else { return Ok(StepOutcome::Done) };
+                tracing::warn!(cluster = groups.cluster, failed = failures.len(), "{first}");
+                Ok(StepOutcome::RetryLater(first.clone()))
+            }
             Action::Evict { pod, uid, resource_version } => {
                 self.evict(view, pod, uid, resource_version).await
             }

@@ -182,6 +182,7 @@ pub fn name(action: &Action) -> &'static str {
         Action::CopyMetadata { .. } => "CopyMetadata",
         Action::Command { .. } => "Order",
         Action::CopyExclusiveMetadata { .. } => "HandOver",
+        Action::ChangeQueueLists(_) => "ChangeQueueLists",
         Action::Evict { .. } => "Evict",
         Action::DeletePod { .. } => "DeletePod",
         Action::PatchPod { .. } => "PatchPod",

@@ -255,6 +255,7 @@ impl Observer {
             is_local: false,
             drains: responses.drains,
             copies: responses.copies,
+            topics: responses.topics,
             mounted: responses.mounted,
             secrets: view
                 .sources

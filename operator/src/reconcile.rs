@@ -406,8 +406,8 @@ impl Reconciler {
         let is = |kind: &str, value: &str| {
             status.conditions.iter().any(|condition| condition.kind == kind && condition.status == value)
         };
-        // A drain makes progress without any watch event.
-        let settled = is("Ready", "True") && !is("ScaleIn", "False");
+        // A drain or a move of keys makes progress without any watch event.
+        let settled = is("Ready", "True") && !is("ScaleIn", "False") && status.topics.moves.is_empty();
         let interval = if settled { READY_INTERVAL } else { PROGRESSING_INTERVAL };
 
         match state.status_write_delay(&view.addresses.cluster.status, status, Instant::now()) {

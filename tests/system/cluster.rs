@@ -4,7 +4,9 @@
 mod drains;
 mod examples;
 mod groups;
+mod kv_config;
 mod messages;
+mod queue_lists;
 mod restarts;
 mod two_masters;
 mod user;

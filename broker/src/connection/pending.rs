@@ -512,7 +512,8 @@ impl PendingResponses {
         let now = Instant::now();
         let redirect = !self.broker.role.is_master()
             && self.redirects.allow(pull.queue.uid, &pull.group.group_name, pull.offset, now);
-        let allowed = Allowed { wait: may_wait, redirect };
+        let wait = may_wait && !self.broker.suspended_pulls.is_released(received_at);
+        let allowed = Allowed { wait, redirect };
 
         let code = match pull_message::respond(&self.broker, caller, pull, allowed, &mut self.entries, out) {
             Outcome::NoMessages => return false,

@@ -20,8 +20,8 @@ use crate::connection::requests::{self, OnSlave, Server};
 use crate::connection::response::HandlerResult;
 use crate::connection::subscription_wait;
 use crate::handlers::admin::{
-    cleaning, connections, consumers, groups, ha, messages, offsets, queues, replication, runtime, settings,
-    stats, topics, unsupported, users,
+    cleaning, connections, consumers, groups, ha, messages, offsets, queue_layouts, queues, replication,
+    runtime, settings, stats, topics, unsupported, users,
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, queue_offset, recall_message, resend_dead_letter,
@@ -242,6 +242,17 @@ pub fn dispatch(
         }
         RequestCode::GET_ALL_TOPIC_CONFIG => {
             blocking(|| decode(frame).map(|page| topics::all(broker, &page)))?
+        }
+        RequestCode::GET_ORDERED_TOPICS => HandlerResult::body(&blocking(|| {
+            decode_body(raw_body).map(|also| queue_layouts::list(broker, &also))
+        })?),
+        RequestCode::SET_QUEUE_LAYOUT => {
+            blocking(|| queue_layouts::set(broker, &decode_body(raw_body)?))?;
+            after_registration(broker, after_replication(HandlerResult::success()))
+        }
+        RequestCode::PAUSE_QUEUES => {
+            queue_layouts::pause(broker, &decode_body(raw_body)?)?;
+            HandlerResult::success()
         }
         RequestCode::GET_TOPIC_CONFIG => HandlerResult::body(&*topics::get(broker, &decode(frame)?)?),
         RequestCode::GET_TOPIC_STATS_INFO => HandlerResult::body(&topics::stats(broker, &decode(frame)?)?),

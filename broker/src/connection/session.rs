@@ -29,6 +29,7 @@ use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, Sen
 use crate::handlers::{auto_create, clients, send_reply};
 use crate::tables::tenant::Tenant;
 use crate::writes::append::{self, Appended};
+use crate::writes::fence::FenceEpoch;
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;
@@ -65,6 +66,8 @@ pub struct BrokerSession {
     received_at: Option<Instant>,
     /// The broker's address when the batch was started.
     address: SocketAddr,
+    /// The epoch of the fence when the batch was started.
+    fence_epoch: FenceEpoch,
     last_topic: LastTopic,
     /// Positions of the last batch's records. The buffer is reused.
     stored: Vec<Stored>,
@@ -89,6 +92,7 @@ impl BrokerSession {
             pending: PendingResponses::new(broker.clone(), peer.clone()),
             forwarder: Forwarder::new(&broker, &peer),
             address: broker.address(),
+            fence_epoch: broker.fence.epoch(),
             broker,
             peer,
             auth_cache: AuthCache::default(),
@@ -274,8 +278,18 @@ impl BrokerSession {
     fn begin_batch(&mut self) -> Instant {
         // Capture the role generation before any check, so that the append fails if the role changes in between.
         self.batch.set_role_generation(self.broker.store.role_generation());
+        self.fence_epoch = self.broker.fence.epoch();
         self.address = self.broker.address();
         *self.received_at.insert(Instant::now())
+    }
+
+    /// Rejects the sends of the appended batch whose queues were sealed since they were checked.
+    #[cold]
+    fn reject_fenced(&mut self, received_at: Instant, out: &mut Vec<u8>) {
+        self.sends.retain(|send| {
+            let confirmed = self.broker.fence.confirm(&self.broker, self.batch.queue(send.records.start));
+            confirmed.inspect_err(|error| self.pending.reject(&send.caller, error, received_at, out)).is_ok()
+        });
     }
 
     /// Appends the batch, then responds to its sends or defers their responses.
@@ -288,6 +302,10 @@ impl BrokerSession {
 
         let Appended { ack_condition, failure, stored } =
             append::append(&self.broker, &mut self.batch, received_at);
+        if self.fence_epoch != self.broker.fence.epoch() {
+            self.reject_fenced(received_at, out);
+        }
+
         let is_whole = stored == self.batch.len();
         self.stored.clear();
         self.stored
@@ -525,5 +543,57 @@ mod tests {
         let denied = send(&broker, || broker.store.end_role_generation());
         assert_eq!((denied, broker.store.written()), (ResponseCode::SERVICE_NOT_AVAILABLE, end));
         assert_eq!(send(&broker, || ()), ResponseCode::SUCCESS, "prepared in the new role generation");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn send_validated_before_a_pause_is_either_seen_by_the_seal_or_rejected() {
+        use layout::{LayoutState, Phase};
+        use protocol::bodies::queue_layout::{PauseQueues, SetQueueLayout};
+
+        use crate::handlers::admin::queue_layouts;
+
+        let dir = tempfile::tempdir().unwrap();
+        let broker = slave::open_master(dir.path(), &MemoryDisk::new(1 << 30));
+        let update = || {
+            broker.put_topic(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }).unwrap()
+        };
+        let state = |phase| {
+            LayoutState { group: "a".to_owned(), current: "1/a:1///".parse().unwrap(), phase }.attributes()
+        };
+        let first = SetQueueLayout {
+            topic: "T".to_owned(),
+            state: state(Phase::Stable),
+            ..SetQueueLayout::default()
+        };
+        let pause = |duration_ms| {
+            queue_layouts::pause(&broker, &PauseQueues { topic: "T".to_owned(), first_queue: 0, duration_ms })
+                .unwrap()
+        };
+        let seal = |consumed| {
+            let request = SetQueueLayout {
+                expected: first.state.clone(),
+                state: state(Phase::Sealed { next: "2/b:1///".parse().unwrap() }),
+                consumed_ends: [(0, consumed)].into(),
+                ..first.clone()
+            };
+            queue_layouts::set(&broker, &request).map_err(|error| error.remark.to_string())
+        };
+        update();
+        queue_layouts::set(&broker, &first).unwrap();
+        assert!(seal(0).unwrap_err().contains("their pause has ended"));
+
+        assert_eq!(send(&broker, || pause(30_000)), ResponseCode::SUCCESS);
+        assert!(seal(0).unwrap_err().contains("its sends end at offset 1"));
+
+        let pause_and_seal = || {
+            pause(30_000);
+            seal(1).unwrap();
+        };
+        assert_eq!(send(&broker, pause_and_seal), ResponseCode::NO_PERMISSION);
+
+        // Neither an ordinary update nor a late request opens the queue again.
+        update();
+        assert!(queue_layouts::set(&broker, &first).is_err());
+        assert_eq!(broker.fence.open_queues(&broker.topics.get("T").unwrap(), None).unwrap(), Some(0));
     }
 }

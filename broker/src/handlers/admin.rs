@@ -9,6 +9,7 @@ pub mod ha;
 pub mod messages;
 pub mod offsets;
 mod pages;
+pub mod queue_layouts;
 pub mod queues;
 pub mod replication;
 pub mod runtime;

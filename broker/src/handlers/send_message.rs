@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
+use protocol::bodies::queue_layout::REVISION_FIELD;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::frame::{ExtWriter, FrameView};
 use protocol::message::{self, NewRecord};
@@ -31,6 +32,7 @@ use crate::tables::tenant::Tenant;
 use crate::tables::topics::MAX_QUEUES;
 use crate::timer;
 use crate::transactions::half;
+use crate::writes::fence;
 use crate::writes::topic_cache::Recent;
 
 /// Maximum messages per batch. The response lists their ids in a header of at most 1 MiB.
@@ -143,7 +145,7 @@ pub fn prepare(
         divert_retry(broker, peer, frame, &mut request)?;
     }
     check_message(broker, &request, frame.body)?;
-    let (queue_id, queue) = find_queue(broker, &request, last)?;
+    let (queue_id, queue) = find_queue(broker, frame, &request, last)?;
 
     let record = NewRecord {
         topic: &request.topic,
@@ -199,6 +201,7 @@ fn divert_retry(
 /// Finds the queue a send goes to.
 fn find_queue(
     broker: &Broker,
+    frame: &FrameView<'_>,
     request: &SendMessage<'_>,
     last: &mut LastTopic,
 ) -> Result<(u32, Arc<Queue>), SendError> {
@@ -209,13 +212,14 @@ fn find_queue(
     {
         return Ok((id, queue));
     }
-    admit(broker, request, last.admits_lite)
+    admit(broker, frame, request, last.admits_lite)
 }
 
 /// Checks the topic of a send and chooses its queue.
 #[inline(never)]
 fn admit(
     broker: &Broker,
+    frame: &FrameView<'_>,
     request: &SendMessage<'_>,
     admits_lite: bool,
 ) -> Result<(u32, Arc<Queue>), SendError> {
@@ -228,7 +232,13 @@ fn admit(
         }
         check_topic(&topic)?;
 
-        let id = choose_queue(&topic, request)?;
+        let open = broker.fence.open_queues(&topic, None)?;
+        let id = choose_queue(&topic, open, request)?;
+        let is_open = open.is_none_or(|open| id < open);
+        if !is_open {
+            check_revision(broker, frame, &topic, id)?;
+        }
+
         let illegal = || ResponseError::invalid(format!("request queueId[{id}] is illegal"));
         let queue = (id < MAX_QUEUES as u32).then(|| broker.store.queue_or_create(&request.topic, id));
         let queue = queue.flatten().ok_or_else(illegal)?;
@@ -238,7 +248,7 @@ fn admit(
             continue;
         }
 
-        if !is_lite && request.queue_id >= 0 {
+        if is_open && !is_lite && request.queue_id >= 0 {
             broker.writable_queues.admit(generation, &queue);
         }
         return Ok((id, queue));
@@ -310,16 +320,36 @@ pub(super) fn check_topic(topic: &TopicConfig) -> Result<(), ResponseError> {
     Ok(())
 }
 
-fn choose_queue(topic: &TopicConfig, request: &SendMessage<'_>) -> Result<u32, ResponseError> {
+/// Rejects a send to a closed queue, unless the queue only waits for other producers to get the list that this one has.
+fn check_revision(
+    broker: &Broker,
+    frame: &FrameView<'_>,
+    topic: &TopicConfig,
+    id: u32,
+) -> Result<(), ResponseError> {
+    let revision = frame.header.ext.get(REVISION_FIELD).and_then(|text| text.parse().ok());
+    if broker.fence.open_queues(topic, revision)?.is_some_and(|open| id >= open) {
+        return Err(fence::closed(&topic.topic_name, id));
+    }
+    Ok(())
+}
+
+/// `open` is the number of open queues of a topic with a fixed queue list.
+fn choose_queue(
+    topic: &TopicConfig,
+    open: Option<u32>,
+    request: &SendMessage<'_>,
+) -> Result<u32, ResponseError> {
+    let choices = open.map_or(topic.write_queue_nums.max(0) as u32, |open| open.max(1));
     let queues = topic.write_queue_nums.max(topic.read_queue_nums).max(0) as u32;
-    if request.queue_id < 0 && topic.write_queue_nums > 0 {
+    if request.queue_id < 0 && choices > 0 {
         // Any queue will do. Timestamps spread sends well enough and need no state.
         let random = request.born_timestamp as u64 ^ (now_ms() as u64).rotate_left(17);
-        return Ok((random % topic.write_queue_nums as u64) as u32);
+        return Ok((random % u64::from(choices)) as u32);
     }
 
     let id = request.queue_id as u32;
-    if id >= queues {
+    if id >= queues && open.is_none() {
         let remark = format!(
             "request queueId[{}] is illegal, {} has {queues} queues",
             request.queue_id, topic.topic_name
@@ -473,7 +503,12 @@ fn push_by_priority(
     batch: &mut Batch,
     pending: &mut PendingSend,
 ) -> Result<(), ResponseError> {
-    let write_queues = broker.topics.get(record.topic).map_or(0, |topic| topic.write_queue_nums);
+    let write_queues = match broker.topics.get(record.topic) {
+        Some(topic) => {
+            broker.fence.open_queues(&topic, None)?.map_or(topic.write_queue_nums, u32::cast_signed)
+        }
+        None => 0,
+    };
     let Some(id) = priority::decide_queue(&record, reserved, write_queues) else {
         return push_without(properties::names::PRIORITY, broker, frame, requested, record, batch, pending);
     };

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use client::admin_status::{AdminStatus, Role, SlaveStatus, StoreState};
 
 use crate::broker::Broker;
+use crate::handlers::admin::queue_layouts;
 use crate::lifecycle::{Phase, features};
 use crate::role::{
     self,
@@ -46,6 +47,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         attention: Vec::new(),
         archive: None,
         has_mqtt_journal: false,
+        has_ordered_topics: None,
         features: Vec::new(),
     };
 
@@ -69,6 +71,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.archive = crate::archive::status::build(broker);
     let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
     status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);
+    status.has_ordered_topics = Some(queue_layouts::has_ordered_topics(broker));
     let used = features::used(broker, &live, &broker.users);
     status.features = used.iter().map(|feature| feature.name.to_owned()).collect();
     status.registered_at = broker.registrations.name_servers();

@@ -38,6 +38,7 @@ pub fn send(
     let received_at = Instant::now();
     let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
+    let fence_epoch = broker.fence.epoch();
 
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send =
@@ -53,6 +54,10 @@ pub fn send(
     let (stored, ack_condition) = with_state(context, |state| {
         store(broker, state, &request.topic, &names, share, &mut batch, received_at)
     })?;
+
+    if fence_epoch != broker.fence.epoch() {
+        broker.fence.confirm(broker, batch.queue(send.records.start))?;
+    }
 
     let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     Ok(HandlerResult::fields(OwnedReply { broker: broker.clone(), address, send, stored })

@@ -1,7 +1,9 @@
 //! Suspended pulls, by queue. An append wakes those whose filter matches the message; there is no periodic scan.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use store::Queue;
@@ -14,6 +16,9 @@ use crate::reads::tags::TagFilter;
 pub struct SuspendedPulls {
     queues: Mutex<HashMap<u64, BTreeMap<Key, Waiter>>>,
     suspended: AtomicUsize,
+    first_release: OnceLock<Instant>,
+    /// The time of the last release, after the first one.
+    last_release_us: AtomicU64,
 }
 
 /// The connection id, and the id of the request within that connection.
@@ -65,6 +70,23 @@ impl SuspendedPulls {
     /// Wakes all waiters of a queue, for example when it is deleted.
     pub fn wake_all(&self, queue: &Queue) {
         self.wake_matching(queue, |_| true);
+    }
+
+    /// Makes the suspended pulls of a queue respond now, without messages.
+    pub fn release(&self, queue: &Queue) {
+        let elapsed = self.first_release.get_or_init(Instant::now).elapsed();
+        self.last_release_us.fetch_max(elapsed.as_micros() as u64, Ordering::SeqCst);
+        self.wake_all(queue);
+    }
+
+    /// Returns whether a pull is older than the last release, and must not be suspended again. The queue is not compared,
+    /// because an early empty response is harmless.
+    #[inline]
+    pub fn is_released(&self, received_at: Instant) -> bool {
+        self.first_release.get().is_some_and(|first| {
+            received_at.saturating_duration_since(*first).as_micros() as u64
+                <= self.last_release_us.load(Ordering::SeqCst)
+        })
     }
 
     fn wake_matching(&self, queue: &Queue, wanted: impl Fn(&Waiter) -> bool) {

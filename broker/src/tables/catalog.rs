@@ -88,7 +88,7 @@ impl Catalog {
         self.groups.get(group).is_none_or(|g| g.notify_consumer_ids_changed_enable)
     }
 
-    /// Creates or updates a topic and notifies name servers and slaves. Durable on return.
+    /// Creates or updates a topic, keeping its queue list, and notifies name servers and slaves. Durable on return.
     pub fn put_topic(&self, topic: TopicConfig) -> Result<(), ResponseError> {
         self.put_topics(vec![topic])
     }
@@ -104,6 +104,13 @@ impl Catalog {
     fn store_topics(&self, topics: &[TopicConfig]) -> Result<(), ResponseError> {
         limits::check_topics(self, topics)?;
         let mutate = |changes: &mut Vec<MetadataChange>| {
+            // Under the lock, so that an update cannot undo a concurrent step of a move.
+            let with_stored_list = |topic: &TopicConfig| {
+                let stored = self.topics.get(&topic.topic_name);
+                topics::with_queue_list(topic.clone(), stored.as_ref().map(|stored| &stored.attributes))
+            };
+            let topics = Vec::from_iter(topics.iter().map(with_stored_list));
+
             let changed = self.topics.put_changed(topics.iter(), now_ms())?;
             changes.extend(changed.into_iter().map(MetadataChange::PutTopic));
             Ok(())

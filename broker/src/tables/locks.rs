@@ -1,7 +1,7 @@
 //! Queue locks for ordered consumption: one client per group holds a queue until 60 s after its last renewal. See
 //! "Locks" in docs/internals/protocol.md.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 use access::Authorizer;
@@ -101,6 +101,18 @@ impl QueueLocks {
     pub fn holds_any(&self, group: &str, now: Instant) -> bool {
         let groups = self.groups.lock();
         groups.get(group).is_some_and(|held| held.values().any(|h| now.duration_since(h.since) <= EXPIRY))
+    }
+
+    /// Returns whether no lock is stored.
+    pub fn is_empty(&self) -> bool {
+        self.groups.lock().is_empty()
+    }
+
+    /// Returns the topics that have a locked queue.
+    pub fn topics(&self, now: Instant) -> BTreeSet<String> {
+        let groups = self.groups.lock();
+        let held = groups.values().flatten().filter(|(_, holder)| now.duration_since(holder.since) <= EXPIRY);
+        held.map(|(queue, _)| queue.topic.clone()).collect()
     }
 
     /// Removes expired locks.

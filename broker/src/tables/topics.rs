@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use layout::{Attributes, LayoutState, declared, is_state_attribute};
 use parking_lot::{Mutex, RwLock};
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::topic_config::{TopicConfig, perm};
@@ -274,7 +275,17 @@ impl Topics {
 
     /// Returns whether any topic is the parent of lite topics.
     pub fn has_lite(&self) -> bool {
-        self.table.read().values().any(|topic| topic.is_lite())
+        self.any(TopicConfig::is_lite)
+    }
+
+    /// Returns whether any topic passes a test.
+    pub fn any(&self, test: impl Fn(&TopicConfig) -> bool) -> bool {
+        self.table.read().values().any(|topic| test(topic))
+    }
+
+    /// Starts a new generation, as if the topic had changed.
+    pub fn touch(&self, topic: &str, now_ms: i64) {
+        self.changed([topic.to_owned()], now_ms);
     }
 
     /// Returns the changes after a generation, or `None` if the history does not reach back that far.
@@ -322,9 +333,31 @@ pub fn decide_auto_created(name: &str, template: &TopicConfig, requested_queues:
     })
 }
 
+/// Returns `topic` with the state of the queue list that `source` has, instead of its own. The listed queues stay readable,
+/// because producers use them until their keys have moved.
+pub fn with_queue_list(mut topic: TopicConfig, source: Option<&Attributes>) -> TopicConfig {
+    topic.attributes.retain(|key, _| !is_state_attribute(key));
+    if declared::ordered(&topic.attributes) == Some(false) {
+        return topic;
+    }
+
+    let state = source.into_iter().flatten().filter(|(key, _)| is_state_attribute(key));
+    topic.attributes.extend(state.map(|(key, value)| (key.clone(), value.clone())));
+    if let Ok(Some(state)) = LayoutState::read(&topic.attributes) {
+        topic.read_queue_nums = topic.read_queue_nums.max(state.needed_queues().cast_signed());
+    }
+    topic
+}
+
 /// Returns how many queues of a topic are written or read.
 pub fn queues_in_use(topic: &TopicConfig) -> i32 {
-    topic.write_queue_nums.max(if perm::is_readable(topic.perm) { topic.read_queue_nums } else { 0 })
+    // The read queues include those of a queue list, which producers use whatever the write queues are.
+    let has_list = topic.attributes.keys().any(|key| is_state_attribute(key));
+    topic.write_queue_nums.max(if has_list || perm::is_readable(topic.perm) {
+        topic.read_queue_nums
+    } else {
+        0
+    })
 }
 
 /// Returns the configuration of a group's retry topic.

@@ -45,6 +45,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
     let want = AdminStatus {
         archive: None,
         has_mqtt_journal: false,
+        has_ordered_topics: Some(false),
         features: Vec::new(),
         version: daemon::build::VERSION.to_owned(),
         role: Role::Master,

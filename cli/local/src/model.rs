@@ -274,6 +274,7 @@ impl ClusterModel {
         observed.storage_classes = Observation::Known(BTreeMap::from([(STORAGE_CLASS.to_owned(), class)]));
         observed.drains = responses.drains.clone();
         observed.copies = responses.copies.clone();
+        observed.topics = responses.topics.clone();
         observed.mounted = responses.mounted.clone();
         for name in sources(&self.names(), &json!(manifest.cluster().spec)) {
             observed.secrets.insert(name.clone(), self.secrets.get(&name).map(Secret::facts));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use manifest::cluster::RocketMQCluster;
 use manifest::cluster::status::{ArchiveRole, GroupState};
 use planner::Timestamp;
+use planner::queue_lists::ListChange;
 use planner::step::{Plan, Waiting};
 
 use crate::event::Event;
@@ -24,6 +25,8 @@ pub(crate) struct ProgressReporter {
     epochs: BTreeMap<i32, i64>,
     /// The last report about each broker group's archive.
     archives: BTreeMap<i32, ArchiveReport>,
+    /// The errors of the last change of queue lists, by topic.
+    list_failures: BTreeMap<String, String>,
 }
 
 #[derive(Debug)]
@@ -98,6 +101,20 @@ impl ProgressReporter {
             }
         }
         events
+    }
+
+    /// Returns an event for each completed change of a queue list, and for each new error.
+    pub(crate) fn new_list_events(
+        &mut self,
+        changes: Vec<ListChange>,
+        failures: BTreeMap<String, String>,
+    ) -> Vec<Event> {
+        let before = std::mem::replace(&mut self.list_failures, failures);
+        let event = |change: ListChange| match self.list_failures.get(&change.topic) {
+            Some(why) => (before.get(&change.topic) != Some(why)).then(|| Event::Note(why.clone())),
+            None => Some(Event::Step { reason: change.kind.event()?, text: change.reason }),
+        };
+        changes.into_iter().filter_map(event).collect()
     }
 
     /// Returns the events that have not been reported yet.

@@ -263,6 +263,14 @@ impl Runner {
                 let Some(copying) = groups(&self.model, &self.layout).copying(&from, to) else { return };
                 self.note_error(self.members.copy_metadata(&copying).await);
             }
+            MemberCall::ChangeQueueLists(changes) => {
+                let failures =
+                    self.members.change_queue_lists(&groups(&self.model, &self.layout), &changes).await;
+                self.progress
+                    .new_list_events(changes, failures)
+                    .into_iter()
+                    .for_each(|event| (self.listener)(event));
+            }
             MemberCall::Command { pod, command } => {
                 let Some(at) = admin_port(&self.model, &self.layout, &pod) else { return };
                 let failed = self.members.order(&at, &command).await.err().map(|error| error.to_string());

@@ -14,6 +14,7 @@ use planner::dry_run::mqtt::possibly_lost_state;
 use planner::dry_run::report::{Report, objects};
 use planner::dry_run::{DryRun, TimelineEntry, new_cluster, settled, simulate};
 use planner::observed::{Observed, ObservedObject, OperatorSettings};
+use planner::queue_lists::affected;
 use planner::step::Action;
 use serde_json::{Value, json};
 
@@ -113,7 +114,7 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
             )
         })?;
         former = before.documents;
-        plan_change(&before.cluster, &after, now)?
+        plan_change(&before.cluster, &after, &documents, now)?
     } else {
         plan_creation(&after, now)
     };
@@ -165,7 +166,12 @@ fn plan_creation(after: &Validated, now: Timestamp) -> Report {
 }
 
 /// Plans the change from a cluster that runs the manifest `before`.
-fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result<Report> {
+fn plan_change(
+    before: &Validated,
+    after: &Validated,
+    documents: &Documents,
+    now: Timestamp,
+) -> anyhow::Result<Report> {
     if before.name() != after.name() {
         anyhow::bail!(
             "metadata.name: the manifests are of two clusters, {} and {}; compare two of one cluster",
@@ -181,6 +187,7 @@ fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow:
         observed = simulate(before, &observed, now).after;
     }
     observed.cluster.generation += 1;
+    observed.cluster.status.topics = affected::of_documents(&documents.declared, &observed.cluster.status);
     observed.cluster.annotations = after.cluster().metadata.annotations.clone().unwrap_or_default();
     let dry_run = simulate(after, &observed, now);
     let owned = observed.objects.iter().map(|(reference, object)| (reference.clone(), object.json.clone()));
@@ -188,6 +195,11 @@ fn plan_change(before: &Validated, after: &Validated, now: Timestamp) -> anyhow:
     let fields = manifest::changes(before, after);
     let mut report = Report::of(&observed, &dry_run, fields, objects);
     report.approvals.extend(approvals(before, after));
+    if affected::groups_change(&observed.cluster.status, &dry_run.after.cluster.status) {
+        report
+            .topics
+            .push("only the topics of this file were checked; --live checks those on the brokers".to_owned());
+    }
     report.notes.extend(possibly_lost_state(&observed.cluster.status, &dry_run.after.cluster.status));
     Ok(add_offline_notes(finish(after, report)))
 }

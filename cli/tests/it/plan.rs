@@ -291,6 +291,44 @@ fn planning_errors_are_also_printed_as_json() {
 }
 
 #[test]
+fn a_change_of_broker_groups_names_the_ordered_and_placed_topics() {
+    let files = Files::new();
+    let topic = |name: &str, mut spec: Value| {
+        spec["clusterRef"] = json!({ "name": "mq" });
+        json!({ "apiVersion": manifest::API_VERSION, "kind": "RocketMQTopic", "metadata": { "name": name }, "spec": spec })
+    };
+    for groups in 1..=3 {
+        let all = [
+            document(&[&json!({ "brokers": { "groups": groups } })]),
+            topic("clicks", json!({})),
+            topic("orders", json!({ "messageType": "FIFO" })),
+            topic("payments", json!({ "ordered": true, "placement": { "spread": true } })),
+            topic("audit", json!({ "placement": { "type": "Groups", "groups": [1] } })),
+        ];
+        let text = all.map(|one| one.to_string()).join("\n---\n");
+        std::fs::write(files.0.path().join(format!("{groups}.yaml")), text).unwrap();
+    }
+    let topics = |file| {
+        let output = files.plan(&[file, "--from", "2.yaml", "--output", "json"]);
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()["topics"].take()
+    };
+
+    let offline = "only the topics of this file were checked; --live checks those on the brokers";
+    let scale_in = [
+        "placed topics with no other broker group block the drain until their placement changes: audit",
+        "the keys of ordered topics move first, and each moving key pauses briefly: orders, payments",
+        offline,
+    ];
+    let scale_out = [
+        "ordered topics are spread over the new broker groups, and each moving key pauses briefly: payments",
+        "ordered topics keep their queues until you run gantry topic spread: orders",
+        "placed topics get no write queues on the new broker groups: audit",
+        offline,
+    ];
+    assert_eq!(["1.yaml", "2.yaml", "3.yaml"].map(topics), [json!(scale_in), Value::Null, json!(scale_out)]);
+}
+
+#[test]
 fn the_effective_manifest_is_a_manifest() {
     let files = Files::new();
     files.write("mq.yaml", &document(&[]));

@@ -159,7 +159,12 @@ impl Transactions {
     }
 }
 
-async fn open_at(client: &Client, producer_group: Option<&str>, limit: usize) -> Result<Open, RequestError> {
+/// Returns the open transactions of one master, as [`Transactions::open`] does for all.
+pub async fn open_at(
+    client: &Client,
+    producer_group: Option<&str>,
+    limit: usize,
+) -> Result<Open, RequestError> {
     let mut halves: Vec<OpenTransaction> = Vec::new();
     loop {
         let left = i32::try_from(limit - halves.len()).unwrap_or(PAGE).min(PAGE);

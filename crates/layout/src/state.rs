@@ -11,6 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 
 use crate::declared::{format_placement, parse_placement};
@@ -116,6 +117,16 @@ impl LayoutState {
             Phase::Prepared { next, .. } | Phase::Sealed { next } => Some(next),
             Phase::Stable | Phase::Settling { .. } => None,
         }
+    }
+
+    pub fn is_sealed(&self) -> bool {
+        matches!(self.phase, Phase::Sealed { .. })
+    }
+
+    /// Returns the queues of this broker group that keys leave in the pending move, if there are any and they are open.
+    pub fn queues_to_seal(&self) -> Option<Range<u32>> {
+        Some(self.kept_queues()..self.listed_queues())
+            .filter(|queues| !queues.is_empty() && !self.is_sealed())
     }
 
     /// Returns how many queues of this broker group are in the current list.

@@ -215,6 +215,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         warnings: status.attention,
         archive,
         has_mqtt_journal: status.has_mqtt_journal,
+        may_have_ordered_topics: status.has_ordered_topics != Some(false),
         features: status.features,
     }
 }
@@ -300,6 +301,7 @@ mod tests {
             config_hash: "h".to_owned(),
             permission: 4,
             disk_used_percent: Some(12),
+            may_have_ordered_topics: true,
             ..ObservedBroker::default()
         };
         for expected_connection in 0..2 {

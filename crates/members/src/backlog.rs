@@ -52,7 +52,7 @@ pub fn is_for_consumers(topic: &str) -> bool {
 /// # Errors
 /// A request to one of the masters failed; there is no partial result.
 pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> Result<Backlog, QueryError> {
-    let mut snapshot = take_snapshot(master.clone(), others).await?;
+    let mut snapshot = take_snapshot(master.clone(), others, None).await?;
     let config = replica::settings(master).await?;
     add_unlisted_queues(master, &config, &mut snapshot).await?;
     let stored = snapshot

@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, Connections, broker, replica, survey};
+use client::{Client, Connections, RequestError, broker, replica, survey};
+use layout::{declared, is_state_attribute};
 use planner::observed::ExclusiveMetadata;
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -33,7 +34,7 @@ impl Missing {
 
     /// Creates or replaces the entries on a master.
     async fn create_on(&self, master: &Client) -> Result<(), QueryError> {
-        try_join_limited(self.topics.iter().map(|topic| broker::create_topic(master, topic))).await?;
+        try_join_limited(self.topics.iter().map(|topic| create_topic(master, topic))).await?;
         try_join_limited(self.groups.iter().map(|group| broker::create_group(master, group))).await?;
         try_join_limited(self.modes.iter().map(|mode| broker::set_request_mode(master, mode))).await?;
         try_join_limited(self.accounts.iter().map(|account| account.put(master))).await.map(drop)
@@ -47,6 +48,14 @@ impl Missing {
         let users = self.accounts.iter().map(|account| format!("user {}", account.user.username));
         topics.chain(groups).chain(modes).chain(users).take(3).collect::<Vec<_>>().join(", ")
     }
+}
+
+async fn create_topic(master: &Client, topic: &TopicConfig) -> Result<(), RequestError> {
+    if topic.attributes.keys().any(|key| declared::is_gantry_attribute(key)) {
+        // Only this request lets an older release store attributes that it does not know.
+        return broker::create_topics(master, vec![topic.clone()], broker::TIMEOUT).await;
+    }
+    broker::create_topic(master, topic).await
 }
 
 /// The reason why a copy is incomplete.
@@ -170,7 +179,11 @@ fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
         for (name, topic) in &metadata.topics {
             if kind(name) == Kind::Consumable && !is_retry(name) && !is_system(name) && !is_mqtt_topic(topic)
             {
-                topics.entry(name).or_insert(topic);
+                // A broker group outside an ordered topic's list may have the topic without queues.
+                let chosen = topics.entry(name).or_insert(topic);
+                if chosen.read_queue_nums == 0 && chosen.write_queue_nums == 0 {
+                    *chosen = topic;
+                }
             }
         }
         for (name, group) in
@@ -186,14 +199,26 @@ fn compare(from: &[BrokerMetadata], to: &BrokerMetadata) -> Missing {
         let existing = to.modes.message_request_mode_map.get(*topic).and_then(|modes| modes.get(*group));
         topics.contains_key(topic) && groups.contains_key(group) && existing != Some(*mode)
     });
+    let mut topics = BTreeMap::from_iter(topics.into_iter().map(|(name, topic)| (name, inherited(topic))));
     topics.retain(|name, topic| !to.topics.get(*name).is_some_and(|existing| topic_matches(topic, existing)));
     groups.retain(|name, group| to.groups.get(*name) != Some(*group));
     Missing {
-        topics: topics.into_values().cloned().collect(),
+        topics: topics.into_values().collect(),
         groups: groups.into_values().cloned().collect(),
         modes: modes.into_values().cloned().collect(),
         accounts: accounts::missing(from.iter().flat_map(|metadata| &metadata.accounts), &to.accounts),
     }
+}
+
+/// Returns the settings that another broker group gets. The operator copies the queue list itself, and only the resource
+/// of a placed topic gives it write queues.
+fn inherited(topic: &TopicConfig) -> TopicConfig {
+    let mut copy = topic.clone();
+    copy.attributes.retain(|key, _| !is_state_attribute(key));
+    if copy.attributes.contains_key(declared::PLACEMENT) {
+        copy.write_queue_nums = 0;
+    }
+    copy
 }
 
 /// Returns the user-created entries of `from` that no successor has, regardless of their settings there.
@@ -201,11 +226,20 @@ fn missing_on_all(from: &[BrokerMetadata], successors: &[BrokerMetadata]) -> Mis
     let system_topics = successors.iter().flat_map(|successor| &successor.system_topics).cloned().collect();
     let mut missing = compare(from, &BrokerMetadata { system_topics, ..BrokerMetadata::default() });
     for successor in successors {
-        missing.topics.retain(|topic| !successor.topics.contains_key(&topic.topic_name));
+        missing.topics.retain(|topic| {
+            !successor.topics.get(&topic.topic_name).is_some_and(|copy| can_replace(copy, topic))
+        });
         missing.groups.retain(|group| !successor.groups.contains_key(&group.group_name));
     }
     missing.modes.retain(|mode| missing.topics.iter().any(|topic| topic.topic_name == mode.topic));
     missing
+}
+
+/// A copy without write queues is left over from a queue list or a placement. Only a list can give it some.
+fn can_replace(copy: &TopicConfig, topic: &TopicConfig) -> bool {
+    copy.write_queue_nums > 0
+        || topic.write_queue_nums == 0
+        || copy.attributes.keys().any(|key| is_state_attribute(key))
 }
 
 /// Returns whether an existing topic matches the wanted one. Attributes that the broker added are ignored.

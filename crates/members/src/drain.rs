@@ -1,9 +1,9 @@
 //! Queries brokers and name servers for the state of a draining group. `drain/remaining.rs` turns the result into
 //! message counts.
 
-mod broadcasts;
+pub(crate) mod broadcasts;
 pub(crate) mod dead_letters;
-mod first_readers;
+pub(crate) mod first_readers;
 pub(crate) mod losses;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;
@@ -26,7 +26,6 @@ use crate::{DrainTarget, Master};
 /// The maximum number of concurrent requests of one check.
 pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
 pub(crate) const MESSAGE_TYPE: &str = "message.type";
-const ORDERED: &str = "FIFO";
 
 /// The error of a query to brokers or name servers.
 #[derive(Debug, thiserror::Error)]
@@ -37,8 +36,12 @@ pub enum QueryError {
     Request(#[from] RequestError),
     #[error("{address} is not broker {name}")]
     WrongBroker { name: String, address: String },
+    #[error("broker group {index} has no master")]
+    NoMaster { index: u32 },
     #[error("its commit log grew during each of {checks} checks")]
     LogKeptGrowing { checks: usize },
+    #[error("it has {limit} or more open transactions, or cannot list them")]
+    TooManyTransactions { limit: usize },
     #[error("it rejected the list of topics that MQTT sessions read")]
     TopicListRejected,
 }
@@ -74,7 +77,7 @@ pub(crate) async fn inspect(
     let master = open(connections, &draining.master).await?;
     let others = open_all(connections, &draining.other_masters).await?;
     let begin = replica::log_bounds(&master).await?.end;
-    let mut snapshot = take_snapshot(master.clone(), others.clone()).await?;
+    let mut snapshot = take_snapshot(master.clone(), others.clone(), None).await?;
     snapshot.without_readers = first_readers::awaited(&snapshot, &master).await?;
     mqtt::add_readers(&mut snapshot, (&draining.master.name, &master), &others).await?;
     broadcasts::add_offsets(&mut snapshot, &draining.master.name, &master).await?;
@@ -83,7 +86,12 @@ pub(crate) async fn inspect(
 }
 
 /// Collects a master's queues and offsets, and the consumer groups of all masters. Does not detect concurrent writes.
-pub(crate) async fn take_snapshot(master: Client, others: Vec<Client>) -> Result<Snapshot, QueryError> {
+/// With `only`, the queues of other topics are left out.
+pub(crate) async fn take_snapshot(
+    master: Client,
+    others: Vec<Client>,
+    only: Option<&BTreeSet<String>>,
+) -> Result<Snapshot, QueryError> {
     let all: Vec<Client> = std::iter::once(master.clone()).chain(others).collect();
 
     let mut snapshot =
@@ -123,7 +131,9 @@ pub(crate) async fn take_snapshot(master: Client, others: Vec<Client>) -> Result
     // Skip the unused benchmark topic: it has 1,024 queues, and a Java broker opens each queue that is queried.
     let is_unused_benchmark = |topic: &str| topic == BENCHMARK_TOPIC && !snapshot.readers.contains_key(topic);
     let counted = configs.filter(|config| {
-        kind(&config.topic_name) != Kind::Internal && !is_unused_benchmark(&config.topic_name)
+        kind(&config.topic_name) != Kind::Internal
+            && !is_unused_benchmark(&config.topic_name)
+            && only.is_none_or(|topics| topics.contains(&config.topic_name))
     });
     snapshot.topics =
         try_join_limited(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
@@ -169,7 +179,11 @@ impl ProducerRoutes {
         self.writable |= route.queue_datas.iter().any(writes);
         let mut named = route.order_topic_conf.iter().flat_map(|conf| conf.split(';'));
         if named.any(|entry| entry.split(':').next() == Some(group)) {
-            self.order_configured.insert(topic.to_owned());
+            if route.queue_layout_revision.is_some() {
+                self.writable = true;
+            } else {
+                self.order_configured.insert(topic.to_owned());
+            }
         }
     }
 }
@@ -188,15 +202,14 @@ async fn topic(master: &Client, config: TopicConfig) -> Result<(String, Topic), 
     let bounds = |(id, at): (i32, protocol::bodies::stats::TopicOffset)| {
         (id, Bounds { min: at.min_offset, max: at.max_offset })
     };
-    let ordered = is_ordered(&config);
+    // The keys of a topic with a fixed queue list have moved before the drain.
+    let ordered = is_ordered(&config) && !config.attributes.keys().any(|key| layout::is_state_attribute(key));
     Ok((config.topic_name, Topic { ordered, queues: queues.into_iter().map(bounds).collect() }))
 }
 
 /// Returns whether a topic's settings mark its messages as ordered.
 pub fn is_ordered(config: &TopicConfig) -> bool {
-    config.order
-        || config.is_lite()
-        || config.attributes.get(MESSAGE_TYPE).is_some_and(|kind| kind.as_str() == ORDERED)
+    layout::declared::needs_list(&config.attributes, config.order)
 }
 
 fn convert_connection(connection: ConsumerConnection) -> Connected {

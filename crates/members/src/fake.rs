@@ -8,9 +8,10 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, pending, ready};
 use parking_lot::Mutex;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
+use planner::queue_lists::{ListChange, ObservedTopics};
 use planner::step::ControllerCommand;
 
-use crate::{AdminPort, DrainTarget, Members, MetadataCopy, NameServer, UpdateError};
+use crate::{AdminPort, DrainTarget, Groups, Members, MetadataCopy, NameServer, UpdateError};
 
 /// Fake members: their preset responses and the calls they received.
 #[derive(Debug, Default)]
@@ -34,6 +35,7 @@ pub struct Responses {
     pub drains: BTreeMap<String, ObservedDrain>,
     /// By name of the target master.
     pub copies: BTreeMap<String, u32>,
+    pub topics: ObservedTopics,
     /// The admin addresses of a lost node. Queries for their status never end.
     pub silent: BTreeSet<SocketAddr>,
 }
@@ -44,6 +46,7 @@ pub enum RecordedCall {
     Push { at: SocketAddr, properties: BTreeMap<String, String> },
     Order { at: SocketAddr, order: ControllerCommand },
     CopyMetadata(MetadataCopy),
+    ChangeQueueLists(Vec<ListChange>),
     CopyExclusiveMetadata { from: String, what: ExclusiveMetadata },
 }
 
@@ -117,6 +120,19 @@ impl Members for FakeMembers {
 
     fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>> {
         ready(preset(self.responses.lock().drains.get(&draining.master.name))).boxed()
+    }
+
+    fn topics(&self, _: &Groups) -> BoxFuture<'_, ObservedTopics> {
+        ready(self.responses.lock().topics.clone()).boxed()
+    }
+
+    fn change_queue_lists(
+        &self,
+        _: &Groups,
+        changes: &[ListChange],
+    ) -> BoxFuture<'_, BTreeMap<String, String>> {
+        self.calls.lock().push(RecordedCall::ChangeQueueLists(changes.to_vec()));
+        ready(BTreeMap::new()).boxed()
     }
 
     fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>> {

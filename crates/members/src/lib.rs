@@ -8,6 +8,7 @@
 //! | `admin_port` | the HTTP client for status, live settings and controller commands |
 //! | `controllers` | conversion of controller status and commands between wire and planner types |
 //! | `drain`, `idle` | the unconsumed messages of a draining broker group; idle times of consumer groups |
+//! | `queue_lists` | the fixed queue lists of ordered topics, and the moves of their keys |
 //! | [`backlog`] | the backlog of a Gantry or Java master, for `gantry migrate` |
 //! | [`documents`] | reconciliation of topic, consumer group and user resources with the masters |
 //! | [`quotas`] | a user's quotas on the wire, and a broker's quota settings |
@@ -32,6 +33,7 @@ pub mod fake;
 mod idle;
 pub mod issue;
 mod probe;
+mod queue_lists;
 pub mod quotas;
 pub mod remote;
 mod secret;
@@ -42,6 +44,7 @@ use std::net::SocketAddr;
 
 use futures::future::BoxFuture;
 use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
+use planner::queue_lists::{ListChange, ObservedTopics};
 use planner::step::ControllerCommand;
 
 pub use caller::Caller;
@@ -157,6 +160,17 @@ pub trait Members: Send + Sync {
 
     /// Queries the messages that remain on a draining group.
     fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>>;
+
+    /// Queries the ordered and placed topics, and the readers that their moves wait for.
+    fn topics(&self, groups: &Groups) -> BoxFuture<'_, ObservedTopics>;
+
+    /// Changes queue lists. Returns the topics for which that failed, each with the reason. A move first pauses its keys,
+    /// and waits some seconds for their consumers.
+    fn change_queue_lists(
+        &self,
+        groups: &Groups,
+        changes: &[ListChange],
+    ) -> BoxFuture<'_, BTreeMap<String, String>>;
 
     /// Returns how many topics and subscription groups are missing or different on the target.
     fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>>;

@@ -4,22 +4,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use futures::StreamExt;
-use futures::future::{BoxFuture, OptionFuture, join, join_all, join3};
+use futures::channel::oneshot;
+use futures::future::{BoxFuture, OptionFuture, join_all, join3};
 use planner::observed::{
     GroupState, GroupStatus, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedPod,
 };
+use planner::queue_lists::{MasterTopics, ObservedTopics};
 
+use crate::drain::QueryError;
 use crate::{AdminPort, Caller, DrainTarget, Master, Members, MetadataCopy, NameServer};
 
 /// The maximum number of concurrent status queries to one cluster.
 const MAX_CONCURRENT_PROBES: usize = 32;
 
 /// The broker groups recorded in a cluster's status, with their addresses.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Groups {
     /// See [`DrainTarget::cluster`].
     pub cluster: String,
     pub groups: Vec<Group>,
+    /// By index of the group.
+    pub master_pods: BTreeMap<u32, String>,
     /// See [`DrainTarget::name_servers`].
     pub name_servers: Vec<String>,
     /// See [`MetadataCopy::only_users`].
@@ -54,6 +59,8 @@ pub struct Probes {
     pub drains: Vec<(u32, Option<DrainTarget>)>,
     /// By index of each joining (newly added) broker group.
     pub copies: Vec<(u32, Option<MetadataCopy>)>,
+    /// For the query of ordered topics.
+    pub groups: Groups,
 }
 
 /// The responses of members and name servers.
@@ -71,6 +78,7 @@ pub struct ProbeResults {
     pub drains: BTreeMap<u32, Observation<ObservedDrain>>,
     /// The number of topics, consumer groups and users that each joining broker group still lacks.
     pub copies: BTreeMap<u32, Observation<u32>>,
+    pub topics: ObservedTopics,
 }
 
 impl Groups {
@@ -95,17 +103,29 @@ impl Groups {
                 follows_archive: follows_archive(status),
             })
         };
+        let indexes = recorded.iter().map(|status| status.index.unsigned_abs());
         Groups {
             cluster,
+            master_pods: indexes.filter_map(|index| Some((index, master(index)?.0.name.clone()))).collect(),
             groups: recorded.iter().filter_map(group).collect(),
             name_servers: name_servers.map(|address| address.to_string()).collect(),
             ..Groups::default()
         }
     }
 
+    /// Returns the groups that are not being removed.
+    pub(crate) fn running(&self) -> impl Iterator<Item = &Group> {
+        self.groups.iter().filter(|group| group.state != GroupState::Removing)
+    }
+
+    pub(crate) fn master_of(&self, index: u32) -> Result<&Master, QueryError> {
+        let group = self.groups.iter().find(|group| group.index == index);
+        group.and_then(|group| group.master.as_ref()).ok_or(QueryError::NoMaster { index })
+    }
+
     /// Returns the copy from the groups `from` to the group `to`, or `None` if one of their masters has no address.
     pub fn copying(&self, from: &[u32], to: u32) -> Option<MetadataCopy> {
-        let master = |index| self.groups.iter().find(|group| group.index == index)?.master.clone();
+        let master = |index| self.master_of(index).ok().cloned();
         let from = from.iter().map(|index| master(*index)).collect::<Option<_>>()?;
         Some(MetadataCopy { from, to: master(to)?, only_users: self.only_users, caller: self.caller.clone() })
     }
@@ -144,6 +164,7 @@ impl Probes {
             |state| groups.groups.iter().filter(move |group| group.state == state).map(|group| group.index);
         Probes {
             status: brokers,
+            groups: groups.clone(),
             drains: in_state(GroupState::Draining).map(|index| (index, groups.draining_of(index))).collect(),
             copies: in_state(GroupState::Joining).map(|index| (index, groups.copying_to(index))).collect(),
             ..Probes::default()
@@ -153,8 +174,11 @@ impl Probes {
     /// Queries the members' status first and their remaining messages second, so that the count is final if the status
     /// reported the group as read-only. Each query has its own timeout. Safe to cancel.
     pub async fn run(&self, members: &dyn Members) -> ProbeResults {
-        let status = query_each(&self.status, |at| members.status(at));
-        let status = futures::stream::iter(status).buffer_unordered(MAX_CONCURRENT_PROBES).collect();
+        // Topics are queried as soon as one broker has any, so that the timeouts for a lost node overlap.
+        let (has_topics, awaited) = oneshot::channel();
+        let status = self.query_brokers(members, has_topics);
+        let topics =
+            async { OptionFuture::from(awaited.await.ok().map(|()| members.topics(&self.groups))).await };
         // Query controllers after brokers, so that a broker is in a later epoch only if the controllers have lost
         // state.
         let status = async {
@@ -162,19 +186,64 @@ impl Probes {
         };
         let mounted = query_each(&self.mounted, |at| members.secret_revision(*at));
         let mounted = futures::stream::iter(mounted).buffer_unordered(MAX_CONCURRENT_PROBES).collect();
-        let ((status, controllers), mounted) = join(status, mounted).await;
+        let ((status, controllers), mounted, topics) = join3(status, mounted, topics).await;
         // Run these concurrently, because an unreachable member takes its full timeout.
         let drains = join_all(query_each(&self.drains, |draining| members.drain(draining)));
         let copies = join_all(query_each(&self.copies, |copying| members.count_missing_metadata(copying)));
         let listed_masters = self.list_masters(members, &status);
         let (drains, copies, listed_masters) = join3(drains, copies, listed_masters).await;
         ProbeResults {
+            topics: topics.unwrap_or_else(|| self.topics_without_query(&status)),
             members: status,
             listed_masters,
             mounted,
             controllers: controllers.into_iter().collect(),
             drains: drains.into_iter().collect(),
             copies: copies.into_iter().collect(),
+        }
+    }
+
+    async fn query_brokers(
+        &self,
+        members: &dyn Members,
+        has_topics: oneshot::Sender<()>,
+    ) -> BTreeMap<String, Observation<ObservedBroker>> {
+        let queries = Vec::from_iter(query_each(&self.status, |at| members.status(at)));
+        let mut pending = futures::stream::iter(queries).buffer_unordered(MAX_CONCURRENT_PROBES);
+        let mut has_topics = Some(has_topics);
+        let mut responses = BTreeMap::new();
+
+        while let Some((pod, response)) = pending.next().await {
+            let may_have =
+                response.known().is_some_and(|broker| broker.may_have_ordered_topics && !broker.follows());
+            if let Some(sender) = has_topics.take_if(|_| may_have) {
+                let _ = sender.send(());
+            }
+            responses.insert(pod, response);
+        }
+        responses
+    }
+
+    /// Returns the topics of a cluster in which no broker has reported any. A silent master may still have some.
+    fn topics_without_query(
+        &self,
+        brokers: &BTreeMap<String, Observation<ObservedBroker>>,
+    ) -> ObservedTopics {
+        let of_master = |group: &Group| {
+            let pod = self.groups.master_pods.get(&group.index);
+            let has_responded = pod.and_then(|pod| brokers.get(pod)?.known()).is_some();
+            (
+                group.index,
+                if has_responded {
+                    Observation::Known(MasterTopics::default())
+                } else {
+                    Observation::Unknown
+                },
+            )
+        };
+        ObservedTopics {
+            masters: self.groups.running().map(of_master).collect(),
+            ..ObservedTopics::default()
         }
     }
 
@@ -257,6 +326,18 @@ mod tests {
             _: &AdminPort,
             _: &planner::step::ControllerCommand,
         ) -> BoxFuture<'_, Result<(), UpdateError>> {
+            unreachable!()
+        }
+
+        fn topics(&self, _: &Groups) -> BoxFuture<'_, ObservedTopics> {
+            unreachable!()
+        }
+
+        fn change_queue_lists(
+            &self,
+            _: &Groups,
+            _: &[planner::queue_lists::ListChange],
+        ) -> BoxFuture<'_, BTreeMap<String, String>> {
             unreachable!()
         }
 
@@ -343,6 +424,7 @@ mod tests {
             controllers: Vec::new(),
             name_servers: Vec::new(),
             mounted: Vec::new(),
+            groups: Groups::default(),
             status: vec![("g-0".to_owned(), Some(port)), ("nowhere".to_owned(), None)],
             drains: vec![(0, Some(draining)), (1, None)],
             copies: vec![(2, Some(copying.clone())), (3, Some(copying)), (4, None)],

@@ -11,8 +11,9 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::observed::{
-    ExclusiveMetadata, IdleGroup, Observation, ObservedBroker, ObservedController, ObservedDrain,
+    ExclusiveMetadata, GroupState, IdleGroup, Observation, ObservedBroker, ObservedController, ObservedDrain,
 };
+use planner::queue_lists::{LateReader, ListChange, ObservedTopics};
 use planner::step::ControllerCommand;
 use protocol::bodies::route::MASTER_ID;
 use tokio::sync::Semaphore;
@@ -21,10 +22,13 @@ use tracing::debug;
 
 use crate::admin_port::AdminPorts;
 use crate::copying::{self, CopyError};
-use crate::drain::remaining::{Outstanding, outstanding};
+use crate::drain::remaining::{Idle, Outstanding, Reader, outstanding};
 use crate::drain::{self, Inspection, ProducerRoutes, QueryError};
 use crate::idle::IdleTimes;
-use crate::{AdminPort, Caller, DrainTarget, Members, MetadataCopy, NameServer, UpdateError};
+use crate::queue_lists::change::{self, ChangeError};
+use crate::queue_lists::retries::Retries;
+use crate::queue_lists::{observe, readers};
+use crate::{AdminPort, Caller, DrainTarget, Group, Groups, Members, MetadataCopy, NameServer, UpdateError};
 
 /// The timeout of a drain check or a metadata comparison, including the wait for a permit.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -50,6 +54,7 @@ pub struct RemoteMembers {
     long_polls: AdminPorts,
     checks: Arc<Semaphore>,
     idle: Arc<Mutex<IdleTimes>>,
+    retries: Arc<Mutex<Retries>>,
 }
 
 impl RemoteMembers {
@@ -60,6 +65,7 @@ impl RemoteMembers {
             long_polls: AdminPorts::new(MAX_LONG_POLLS),
             checks: Arc::new(Semaphore::new(MAX_CONCURRENT_CHECKS)),
             idle: Arc::default(),
+            retries: Arc::default(),
         }
     }
 
@@ -96,6 +102,81 @@ impl RemoteMembers {
                 Observation::Unknown
             }
         }
+    }
+
+    async fn observe_topics(&self, groups: Groups) -> ObservedTopics {
+        let mut topics = observe::topics(&groups.caller.connections(), &groups).await;
+        let closing = readers::closing_queues(&topics);
+        let is_known = |group: &Group| {
+            group.state == GroupState::Joining
+                || topics.masters.get(&group.index).is_some_and(|master| master.known().is_some())
+        };
+        if closing.is_empty() || !groups.running().all(is_known) {
+            return topics;
+        }
+
+        let checked = self.bounded(&groups.caller, CHECK_TIMEOUT, async |connections| {
+            let sources =
+                readers::sources(&connections, &groups, closing).await.map_err(|error| error.to_string())?;
+            readers::late(&sources).await.map_err(|error| error.to_string())
+        });
+        let cluster = &groups.cluster;
+        let late = checked
+            .await
+            .flatten()
+            .inspect_err(|why| debug!(cluster, "cannot check the readers of moving keys: {why}"));
+
+        for (topic, readers) in late.unwrap_or_default() {
+            if let Some(readers) = self.late_readers(cluster, &topic, readers) {
+                topics.late_readers.insert(topic, readers);
+            }
+        }
+        topics
+    }
+
+    /// Adds what earlier checks and attempts have found. Returns `None` while a failed move must not be repeated.
+    fn late_readers(
+        &self,
+        cluster: &str,
+        topic: &str,
+        readers: BTreeMap<String, Reader>,
+    ) -> Option<Vec<LateReader>> {
+        let now = Instant::now();
+        let offline = readers.iter().filter(|(_, reader)| !reader.is_connected);
+        let offline =
+            offline.map(|(name, at)| (name.clone(), Idle { remaining: at.unread, consumed: at.consumed }));
+        // The space keeps the key apart from the broker names of drains.
+        let times = self.idle.lock().record((cluster, &format!("topic {topic}")), &offline.collect(), now);
+
+        let mut names = BTreeSet::from_iter(readers.into_keys());
+        match self.retries.lock().delay_of(cluster, topic, now) {
+            Some(slow) if slow.is_empty() => return None,
+            slow => names.extend(slow.into_iter().flatten().cloned()),
+        }
+        Some(
+            names
+                .into_iter()
+                .map(|name| LateReader { offline_for: times.get(&name).copied(), name })
+                .collect(),
+        )
+    }
+
+    async fn apply_list_changes(&self, groups: Groups, changes: Vec<ListChange>) -> BTreeMap<String, String> {
+        let applied = self.bounded(&groups.caller, COPY_TIMEOUT, async |connections| {
+            change::apply(&connections, &groups, &changes).await.map_err(|error| error.to_string())
+        });
+        let failures = applied.await.flatten().unwrap_or_else(|why| {
+            changes.iter().map(|change| (change.topic.clone(), ChangeError::Request(why.clone()))).collect()
+        });
+
+        for change in changes.iter().filter(|change| change.closing_queues().next().is_some()) {
+            if let Some(error) = failures.get(&change.topic) {
+                self.retries.lock().on_failure(&groups.cluster, &change.topic, error, Instant::now());
+            }
+        }
+        let describe =
+            |topic: &str, error| format!("change the queue list of topic {topic}: {error}; retrying");
+        failures.into_iter().map(|(topic, error)| (topic.clone(), describe(&topic, error))).collect()
     }
 
     async fn observe_drain(&self, draining: DrainTarget) -> Observation<ObservedDrain> {
@@ -203,6 +284,18 @@ impl Members for RemoteMembers {
 
     fn drain(&self, draining: &DrainTarget) -> BoxFuture<'_, Observation<ObservedDrain>> {
         self.observe_drain(draining.clone()).boxed()
+    }
+
+    fn topics(&self, groups: &Groups) -> BoxFuture<'_, ObservedTopics> {
+        self.observe_topics(groups.clone()).boxed()
+    }
+
+    fn change_queue_lists(
+        &self,
+        groups: &Groups,
+        changes: &[ListChange],
+    ) -> BoxFuture<'_, BTreeMap<String, String>> {
+        self.apply_list_changes(groups.clone(), changes.to_vec()).boxed()
     }
 
     fn count_missing_metadata(&self, copying: &MetadataCopy) -> BoxFuture<'_, Observation<u32>> {

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
-use manifest::cluster::status::Condition;
+use manifest::cluster::status::{Condition, KeyMove};
 use manifest::{Problems, Validated};
 use serde::Serialize;
 use serde_json::Value;
@@ -16,6 +16,7 @@ use crate::faults;
 use crate::labels::{FINALIZER, OPERATOR};
 use crate::observed::ObservedCluster;
 use crate::plan::OTHERS_FIRST;
+use crate::queue_lists::MOVING_KEYS;
 use crate::status::reasons;
 use crate::status::stalled::VOLUME_NODE_UNKNOWN;
 
@@ -97,6 +98,13 @@ pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
         let others = Vec::from_iter(others);
         findings.extend(conditions);
         findings.extend(others);
+
+        // A condition shows only one move.
+        for KeyMove { topic, message, .. } in &cluster.status.topics.moves {
+            if !findings.iter().any(|finding| finding.message.contains(message)) {
+                findings.push(finding_for_reason(&format!("Topic {topic}"), MOVING_KEYS, message));
+            }
+        }
     }
 
     let headline = match ready {

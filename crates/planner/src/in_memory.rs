@@ -15,6 +15,7 @@ use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{
     ExclusiveMetadata, Observed, ObservedCluster, ObservedObject, ObservedPod, ObservedPvc,
 };
+use crate::queue_lists::ListChange;
 use crate::step::{Action, ControllerCommand};
 pub use written::Addresses;
 
@@ -61,6 +62,8 @@ pub enum MemberCall {
     CopyMetadata { from: Vec<u32>, to: u32 },
     /// Copies the topics and subscription groups that exist only on a draining group to the other groups.
     CopyExclusiveMetadata { from: u32, what: ExclusiveMetadata },
+    /// Changes the queue lists of ordered topics.
+    ChangeQueueLists(Vec<ListChange>),
     /// Sends a command to a controller.
     Command { pod: String, command: ControllerCommand },
 }
@@ -135,7 +138,9 @@ impl Kubernetes {
                 matches(object(&ObjectRef::new(Kind::StatefulSet, name)), uid, None)
             }
             Action::PushConfig { pod, .. } | Action::Command { pod, .. } => self.pods.contains_key(pod),
-            Action::CopyMetadata { .. } | Action::CopyExclusiveMetadata { .. } => true,
+            Action::CopyMetadata { .. }
+            | Action::CopyExclusiveMetadata { .. }
+            | Action::ChangeQueueLists(_) => true,
             Action::Evict { pod: target, uid, resource_version }
             | Action::DeletePod { pod: target, uid, resource_version } => {
                 matches(pod(target), uid, Some(resource_version))
@@ -190,6 +195,9 @@ impl Kubernetes {
                     from: *from,
                     what: what.clone(),
                 });
+            }
+            Action::ChangeQueueLists(changes) => {
+                return StepResult::Call(MemberCall::ChangeQueueLists(changes.clone()));
             }
             Action::Command { pod, command } => {
                 return StepResult::Call(MemberCall::Command { pod: pod.clone(), command: command.clone() });

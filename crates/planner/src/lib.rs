@@ -16,6 +16,7 @@
 //! | `archive` | the brokers' archive settings and the Secrets that they name |
 //! | `faults` | faults that leave every pod ready |
 //! | `documents` | plans topics, consumer groups and users |
+//! | `queue_lists` | plans the fixed queue lists of ordered topics, and the moves of their keys |
 //! | `in_memory` | an in-memory Kubernetes that executes steps |
 //! | `dry_run` | simulates a change to completion, for `gantry plan` |
 //! | `explain` | diagnoses a cluster that is not ready, for `gantry explain` |
@@ -38,6 +39,7 @@ pub mod object;
 pub mod observed;
 mod plan;
 pub mod properties;
+pub mod queue_lists;
 mod resources;
 pub mod status;
 pub mod step;

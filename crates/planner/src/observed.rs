@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use crate::names::ordinal_of;
 use crate::object::ObjectRef;
+use crate::queue_lists::ObservedTopics;
 
 pub use archive::{ArchiveReason, ObservedArchive};
 /// The recorded state of a broker group.
@@ -113,6 +114,7 @@ pub struct Observed {
     /// For each group in state `Joining`: the number of topics and subscription groups that it still lacks, from a
     /// fresh comparison with the other groups.
     pub copies: BTreeMap<u32, Observation<u32>>,
+    pub topics: ObservedTopics,
     /// The Secrets from [`crate::access::sources`] that were read. `None` if the Secret does not exist.
     pub secrets: BTreeMap<String, Option<ObservedSecret>>,
     /// The revision of the Secret `<cluster>-access` that each pod has loaded. Queried until all pods have the newest.
@@ -336,6 +338,8 @@ pub struct ObservedBroker {
     pub archive: Option<ObservedArchive>,
     /// Whether its log has MQTT state.
     pub has_mqtt_journal: bool,
+    /// False if it is known to have no topic that is ordered, placed or consumed in order.
+    pub may_have_ordered_topics: bool,
     /// The names of the [features](manifest::features) that its store uses. Builds before the list report none.
     pub features: Vec<String>,
 }
@@ -459,7 +463,8 @@ pub struct ObservedDrain {
     pub remaining: u64,
     /// Consumer groups that have unread messages but no consumers.
     pub idle: Vec<IdleGroup>,
-    /// Ordered topics with unread messages for connected consumers. These messages are included in `remaining`.
+    /// Ordered topics that have no fixed queue list, with unread messages for connected consumers. These messages are
+    /// included in `remaining`.
     pub unread_ordered: Vec<String>,
     /// Topics whose order configuration (`ORDER_TOPIC_CONFIG` on a name server) names the group. Their producers send
     /// to it regardless of routes.

@@ -48,6 +48,7 @@ mod ensure;
 pub(crate) mod groups;
 mod identity;
 pub(crate) mod initialization;
+pub(crate) mod key_moves;
 mod listeners;
 mod lost_nodes;
 mod lost_volumes;
@@ -119,6 +120,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
     if desired.is_paused() {
         outcome.steps = open_closed_services(observed);
+        key_moves::plan(desired, &mut outcome);
         return outcome;
     }
 
@@ -157,7 +159,7 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     if let Some((_, what)) = changes.into_iter().find(|(has_changed, _)| *has_changed) {
         // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
-        let transition = states::transition_event(desired, &recorded, &outcome.records)
+        let transition = states::transition_event(desired, &recorded, &outcome.records, &status)
             .filter(|_| !archive::is_standby(desired, &recorded));
         let event = transition.as_ref().map(|(event, _)| *event);
         let reason = transition.map_or_else(|| what.to_owned(), |(_, text)| text);
@@ -175,6 +177,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     let views = rollout_views(desired, members, &outcome.records);
     let name_servers = restart_name_servers(desired, members, &views, outcome);
     let phase = controllers::plan_restarts(desired, members, name_servers, outcome);
+    let phase = key_moves::delay_upgrade(desired, phase, outcome);
     let decision = decide_rollout(desired, members, &views, &phase, outcome);
 
     let (topology, volumes) = decide_topology(desired, members, outcome, &decision);
@@ -215,6 +218,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     outcome.steps.extend(controller_commands::forget(desired, members, &outcome.records));
     copy_metadata(desired, members, outcome);
     copy_exclusive_metadata(desired, outcome);
+    key_moves::plan(desired, outcome);
     report_unreachable(desired, members, outcome);
     outcome.waiting.extend(lost_nodes::report(desired));
     outcome.waiting.extend(relays::wait(desired, &topology));

@@ -2,7 +2,7 @@
 
 use manifest::cluster::status::{
     ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus,
-    NameServersStatus, OperatorStatus, RolloutStatus, StorageStatus,
+    NameServersStatus, OperatorStatus, RolloutStatus, StorageStatus, TopicsStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
 use manifest::{BrokerRole, WRITE_STOP_MARGIN_PERCENT};
@@ -14,12 +14,14 @@ use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::observed::relays::ObservedRelays;
 use crate::observed::{ObservedBroker, StoreState, deployments};
 use crate::plan::groups::Record;
+use crate::plan::key_moves;
 use crate::plan::outcome::Outcome;
 use crate::plan::scale_in::Progress;
 use crate::plan::topology::expected_store;
 use crate::resources::endpoints::endpoints;
 use crate::status::conditions::{View, conditions, security};
 use crate::status::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
+use crate::step::Action;
 
 mod archive;
 mod condition_state;
@@ -104,6 +106,7 @@ pub(crate) fn status(
         name_servers: NameServersStatus { replicas: to_i32(set), ready: to_i32(ready) },
         controllers: failover::controllers(desired, observed_members, outcome),
         brokers: brokers(desired, outcome, groups),
+        topics: TopicsStatus { moves: outcome.key_moves.clone(), ..key_moves::summary(desired) },
         archive,
         proxy: deployments::status(desired, Stateless::Proxy),
         gateway: deployments::status(desired, Stateless::Gateway),
@@ -126,7 +129,9 @@ pub(crate) fn status(
 /// Whether the status reflects the current generation. It does not while steps remain, so a client that waits for
 /// `Ready` at this generation waits until the change is applied.
 pub(crate) fn is_observed(desired: &Desired, outcome: &Outcome) -> bool {
-    !desired.is_paused() && outcome.steps.is_empty()
+    // Queue lists follow the topics, not the manifest.
+    !desired.is_paused()
+        && outcome.steps.iter().all(|step| matches!(step.action, Action::ChangeQueueLists(_)))
 }
 
 fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> BrokersStatus {

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::access::SecretWrite;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{ExclusiveMetadata, ObservedPod};
+use crate::queue_lists::{ListChange, MOVING_KEYS};
 
 /// A member that has not been ready for this long is assumed to be unable to start.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -97,6 +98,8 @@ pub enum Action {
     /// Copies the metadata that only a draining group has to the masters of all writable groups, without overwriting
     /// existing entries. Idempotent.
     CopyExclusiveMetadata { from: u32, what: ExclusiveMetadata },
+    /// Changes the queue lists of ordered topics, each independently of the others.
+    ChangeQueueLists(Vec<ListChange>),
     /// Sends a command to a controller: `POST /admin/v1/orders`.
     Command { pod: String, command: ControllerCommand },
     /// Evicts a pod through the Eviction API, which respects its disruption budget.
@@ -171,9 +174,9 @@ impl Waiting {
     }
 
     /// Whether to emit an event when this first appears: it is blocked, it waits for other clusters to restart, or it
-    /// reports a repair.
+    /// reports a move of keys or a repair.
     pub fn needs_event(&self) -> bool {
-        self.blocked || [NOT_ITS_TURN, crate::faults::LOG_REPAIRED].contains(&self.reason)
+        self.blocked || [NOT_ITS_TURN, MOVING_KEYS, crate::faults::LOG_REPAIRED].contains(&self.reason)
     }
 }
 
@@ -191,6 +194,7 @@ impl Action {
             Action::PushConfig { .. }
                 | Action::CopyMetadata { .. }
                 | Action::CopyExclusiveMetadata { .. }
+                | Action::ChangeQueueLists(_)
                 | Action::Command { .. }
         )
     }
@@ -202,6 +206,7 @@ impl Step {
     /// - disruptive steps, status writes, controller commands and the removal of the finalizer;
     /// - creating a StatefulSet, whose group may have been removed, or deleting one, which may have pods again;
     /// - changes to replica counts and live settings, where a stale status could restore something that was removed;
+    /// - moving keys away from a broker group that seems to be gone, but may only be missing in a stale status;
     /// - updates of a Secret, which could restore an old CA;
     /// - adoptions and the deletion of a Deployment or DaemonSet, because the cluster may just have been deleted with
     ///   `--cascade=orphan`.
@@ -212,6 +217,7 @@ impl Step {
             Action::Delete { object, .. } => {
                 matches!(object.kind, Kind::StatefulSet | Kind::Deployment | Kind::DaemonSet)
             }
+            Action::ChangeQueueLists(changes) => changes.iter().any(|change| change.abandons_group),
             Action::WriteSecret(write) => write.precondition.is_some(),
             // Its resource version is enough for a Service, and clients may be waiting for the redirect.
             Action::Apply { object, .. } if object.reference.kind == Kind::Service => {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use client::topic_settings::RESERVE_TIME;
+use layout::declared;
 
 use crate::connection::error::ResponseError;
 
@@ -28,6 +29,15 @@ pub const TOPIC: Schema = Schema(&[
     ("queue.type", Values::OnlyDefault("SimpleCQ")),
     ("cleanup.policy", Values::OnlyDefault("DELETE")),
     (RESERVE_TIME, Values::Between(-1, i64::MAX)),
+    (declared::ORDERED, Values::OneOf(&["true", "false"])),
+    (
+        declared::PLACEMENT,
+        Values::Matching(
+            |text| declared::parse_placement(text).is_some(),
+            "indexes of broker groups, such as 0;2",
+        ),
+    ),
+    (declared::SPREAD, Values::Matching(declared::is_spread_request, "1 to 64 letters, digits and hyphens")),
 ]);
 
 /// The attributes of consumer groups.
@@ -49,6 +59,8 @@ enum Values {
     Any,
     OneOf(&'static [&'static str]),
     Between(i64, i64),
+    /// A test of the value, and a description of what passes it.
+    Matching(fn(&str) -> bool, &'static str),
     /// Any other value needs a feature that Gantry does not have.
     OnlyDefault(&'static str),
 }
@@ -90,12 +102,21 @@ impl Schema {
 
     fn apply(&self, attributes: &mut Attributes, signed: &str, value: &str) -> Result<(), ResponseError> {
         if let Some(key) = signed.strip_prefix('-') {
+            if layout::is_state_attribute(key) {
+                let remedy = format!("set +{}=false to remove the queue list", declared::ORDERED);
+                return Err(ResponseError::failed(format!("attribute {signed}: {remedy}")));
+            }
             attributes.remove(key);
             return Ok(());
         }
 
         let key = signed.strip_prefix('+').unwrap_or(signed);
         let reason = match self.values(key) {
+            // A tool repeats what it has read, perhaps from another broker. The stored state stays.
+            None if layout::is_state_attribute(key) => return Ok(()),
+            Some(Values::Matching(is_valid, expected)) if !is_valid(value) => {
+                format!("value is not {expected}")
+            }
             None => format!("unsupported key: {key}"),
             Some(Values::OneOf(all)) if !all.contains(&value) => {
                 format!("value not in list: [{}]", all.join(", "))

@@ -61,7 +61,7 @@ pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseEr
     broker.put_topics(list)
 }
 
-fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseError> {
+pub(super) fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseError> {
     let name = &topic.topic_name;
     check_name(name).map_err(ResponseError::invalid)?;
     if broker.topics.is_system(name) {

@@ -39,6 +39,7 @@ pub fn text(report: &Report) -> String {
     );
     section(&mut out, "Write pauses", report.write_pauses.iter().map(|pause| pause.why.clone()));
     section(&mut out, "Broker groups, storage and identity", report.steps.iter().cloned());
+    section(&mut out, "Topics", report.topics.iter().cloned());
     section(&mut out, "Waits", report.waits.iter().map(|wait| format!("{}: {}", wait.reason, wait.message)));
     section(&mut out, "Approve before you apply", report.approvals.iter().cloned());
     section(&mut out, "Notes", report.notes.iter().cloned());

@@ -9,8 +9,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod archive;
+mod topics;
 
 pub use archive::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus};
+pub use topics::{KeyMove, MAX_LISTED_TOPICS, TopicGroups, TopicsStatus};
 
 /// The maximum length of `admissionChanges`.
 pub const MAX_ADMISSION_CHANGES: usize = 256;
@@ -45,6 +47,9 @@ pub struct ClusterStatus {
     pub controllers: Option<ControllersStatus>,
     /// The broker groups.
     pub brokers: BrokersStatus,
+    /// The topics that a change of broker groups affects. Each list has at most 64 entries.
+    #[serde(skip_serializing_if = "TopicsStatus::is_empty")]
+    pub topics: TopicsStatus,
     /// The archive, with `spec.archive` or `spec.restore`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,
@@ -280,7 +285,8 @@ pub struct GroupStatus {
 pub enum GroupState {
     /// Not in any route until it has the topics of the other broker groups.
     Joining,
-    /// Accepts no messages. It is removed once its consumers have read everything, unless the drain is cancelled.
+    /// Accepts no messages once the keys of ordered topics have moved. It is removed when its consumers have read
+    /// everything, unless the drain is cancelled.
     Draining,
     /// Being removed; this cannot be cancelled.
     Removing,
@@ -312,7 +318,7 @@ impl fmt::Display for GroupState {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DrainStatus {
-    /// `Requested`, `WriteDisabled`, `Draining`, `Removing` or `Done`.
+    /// `MovingKeys`, `Requested`, `WriteDisabled`, `Draining`, `Removing` or `Done`.
     pub phase: String,
     /// The start of the drain, RFC 3339.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -63,6 +63,10 @@ pub struct TopicSpec {
     pub topic_name: Option<String>,
     /// The attribute `message.type`. Immutable.
     pub message_type: MessageType,
+    /// Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default:
+    /// unchanged, and `true` for a new topic of type `FIFO` or `Lite`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ordered: Option<bool>,
     /// Queues that consumers read, on each broker group. Surplus queues are drained before they are removed.
     #[schemars(range(min = 1, max = 1024))]
     pub read_queues: i32,
@@ -89,6 +93,7 @@ impl Default for TopicSpec {
         TopicSpec {
             topic_name: None,
             message_type: MessageType::Normal,
+            ordered: None,
             read_queues: 8,
             write_queues: 8,
             permission: Permission::ReadWrite,
@@ -133,6 +138,9 @@ pub struct Placement {
     /// Indexes of broker groups, with type `Groups`.
     #[schemars(inner(range(min = 0, max = 65535)))]
     pub groups: Vec<i32>,
+    /// Moves a share of an ordered topic's keys to every new broker group. Other topics use new broker groups anyway.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub spread: bool,
 }
 
 /// How broker groups are chosen.

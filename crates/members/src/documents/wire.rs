@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use layout::LayoutState;
+use layout::declared::{self, ORDERED, PLACEMENT, SPREAD, SPREAD_ALWAYS};
 use planner::documents::{Acl, Group, Password, Rule, Topic, User};
 use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
 use protocol::bodies::subscription_group::{GroupRetryPolicyType, SubscriptionGroupConfig};
@@ -22,6 +24,12 @@ pub(super) fn topic(config: &TopicConfig) -> Topic {
         writable: perm::is_writeable(config.perm),
         message_type: config.attributes.get(MESSAGE_TYPE).filter(|kind| *kind != "UNSPECIFIED").cloned(),
         retention_hours: retention_hours(config),
+        ordered: declared::needs_list(&config.attributes, config.order),
+        listed_queues: LayoutState::read(&config.attributes)
+            .unwrap_or_default()
+            .map(|state| state.needed_queues().cast_signed()),
+        placement: declared::placement(&config.attributes),
+        spread: declared::spread(&config.attributes) == Some(SPREAD_ALWAYS),
     }
 }
 
@@ -47,9 +55,33 @@ pub(super) fn topic_config(name: &str, topic: &Topic, existing: Option<&TopicCon
             .iter()
             .map(|kind| (format!("+{MESSAGE_TYPE}"), kind.clone()))
             .chain(retention.map(|hours| (format!("+{RESERVE_TIME}"), hours)))
+            .chain(queue_attributes(topic, &existing))
             .collect(),
         ..existing
     }
+}
+
+/// Returns the changes of the attributes for scaling. A key without `+` is also accepted by releases that do not know it.
+fn queue_attributes(wanted: &Topic, existing: &TopicConfig) -> Vec<(String, String)> {
+    let mut typed = existing.clone();
+    typed.attributes.extend(wanted.message_type.clone().map(|kind| (MESSAGE_TYPE.to_owned(), kind)));
+    let before = topic(&typed);
+
+    let changes = [
+        (ORDERED, wanted.ordered != before.ordered, Some(wanted.ordered.to_string())),
+        (
+            PLACEMENT,
+            wanted.placement != before.placement,
+            wanted.placement.as_ref().map(declared::format_placement),
+        ),
+        (SPREAD, wanted.spread != before.spread, wanted.spread.then(|| SPREAD_ALWAYS.to_owned())),
+    ];
+    let changed = changes.into_iter().filter(|(_, has_changed, _)| *has_changed);
+    changed
+        .map(|(key, _, value)| {
+            value.map_or_else(|| (format!("-{key}"), String::new()), |value| (key.to_owned(), value))
+        })
+        .collect()
 }
 
 pub(super) fn group(config: &SubscriptionGroupConfig) -> Group {

@@ -12,7 +12,7 @@ use super::{QueryError, try_join_limited};
 
 /// Makes each broadcasting group count like any other, at the offsets of its slowest consumer on the broker group `name`.
 /// A group stays uncounted if none of its consumers reports offsets, which some clients cannot.
-pub(super) async fn add_offsets(
+pub(crate) async fn add_offsets(
     snapshot: &mut Snapshot,
     name: &str,
     master: &Client,

@@ -11,7 +11,7 @@ const HOUR_MS: i64 = 3_600_000;
 
 /// Returns the topics without a consumer group that have a message within the retention time. Older messages must not
 /// count: retention keeps the last segment, and a read-only broker never fills it.
-pub(super) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTreeSet<String>, QueryError> {
+pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTreeSet<String>, QueryError> {
     let mut topics = snapshot.topics_without_group();
     topics.retain(|name| snapshot.topics[name].queues.values().any(|queue| queue.min < queue.max));
     if topics.is_empty() {

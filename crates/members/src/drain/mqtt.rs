@@ -23,7 +23,7 @@ pub fn is_mqtt_share(group: &str) -> bool {
 
 /// Adds MQTT's readers to the snapshot of the draining master of the broker group `name`. The home group is among
 /// `others`, unless it is the one that drains.
-pub(super) async fn add_readers(
+pub(crate) async fn add_readers(
     snapshot: &mut Snapshot,
     (name, master): (&str, &Client),
     others: &[Client],

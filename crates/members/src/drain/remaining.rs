@@ -105,7 +105,45 @@ pub(crate) struct Idle {
     pub(crate) consumed: i64,
 }
 
+/// A reader with unread messages in some queues of one topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reader {
+    pub(crate) unread: u64,
+    pub(crate) is_connected: bool,
+    /// Changes whenever it consumes.
+    pub(crate) consumed: i64,
+}
+
 impl Snapshot {
+    /// Returns the readers that have not consumed the queues in `topic`, apart from MQTT sessions.
+    pub(crate) fn unread_by_reader(&self, name: &str, topic: &Topic) -> BTreeMap<String, Reader> {
+        let mut readers = BTreeMap::new();
+        for group in self.expected_readers(name) {
+            let is_connected = match presence(self, group, name) {
+                Presence::Broadcasts => continue,
+                presence => presence == Presence::Reads,
+            };
+            let consumed = self.offsets(name, group).map_or(0, |offsets| offsets.values().sum());
+            readers.insert(
+                group.to_owned(),
+                Reader { unread: self.unread(name, topic, group), is_connected, consumed },
+            );
+        }
+        if self.without_readers.contains(name) {
+            let future = Reader { unread: lag(topic, |_| None), is_connected: false, consumed: 0 };
+            readers.insert(format!("{UNREAD_TOPIC_PREFIX}{name}"), future);
+        }
+
+        readers.retain(|_, reader| reader.unread > 0);
+        readers
+    }
+
+    fn unread(&self, name: &str, topic: &Topic, group: &str) -> u64 {
+        let offsets = self.offsets(name, group);
+        let lite = self.unread_lite.get(&format!("{name}@{group}")).copied();
+        lite.unwrap_or_else(|| lag(topic, |queue| offsets?.get(&queue).copied()))
+    }
+
     /// Records that a group subscribes to a topic or has offsets on it.
     pub(crate) fn add_reader(&mut self, topic: &str, group: &str) {
         self.readers.entry(topic.to_owned()).or_default().insert(group.to_owned());
@@ -243,7 +281,7 @@ fn count_readers(
     for group in snapshot.expected_readers(name) {
         let offsets = snapshot.offsets(name, group);
         let lite = snapshot.unread_lite.get(&format!("{name}@{group}")).copied();
-        let lag = lite.unwrap_or_else(|| lag(topic, |queue| offsets?.get(&queue).copied()));
+        let lag = snapshot.unread(name, topic, group);
         if lag == 0 {
             continue;
         }

@@ -98,6 +98,14 @@ pub struct Topic {
     pub message_type: Option<String>,
     /// `None` for the cluster's retention.
     pub retention_hours: Option<u64>,
+    /// Whether it has a fixed queue list, or gets one.
+    pub ordered: bool,
+    /// How many of its queues the list needs, once it has one. No document sets this.
+    pub listed_queues: Option<i32>,
+    /// The only broker groups that may have write queues. Brokers store it, so that scaling respects it.
+    pub placement: Option<BTreeSet<u32>>,
+    /// Whether its keys are spread over every new broker group.
+    pub spread: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -168,6 +168,10 @@ fn topic(read_queues: i32, write_queues: i32) -> Topic {
         writable: true,
         message_type: None,
         retention_hours: None,
+        ordered: false,
+        listed_queues: None,
+        placement: None,
+        spread: false,
     }
 }
 
@@ -180,6 +184,7 @@ fn a_topic_is_created_adopted_or_left_alone() {
     let fifo = Topic { message_type: Some("FIFO".into()), ..topic(4, 4) };
     let retained = Topic { retention_hours: Some(720), ..topic(8, 8) };
     let on = |group: u32| json!({ "placement": { "type": "Groups", "groups": [group] } });
+    let listed = |queues| Topic { ordered: true, listed_queues: Some(queues), ..topic(queues, queues) };
     let both = |read, write| [Some((read, write)); 2];
     let cases = [
         (None, json!({}), InSync, 2, both(8, 8)),
@@ -198,8 +203,14 @@ fn a_topic_is_created_adopted_or_left_alone() {
         (Some(topic(16, 8)), json!({ "management": "Observe" }), Drift, 0, both(16, 8)),
         (None, json!({ "management": "Observe" }), Drift, 0, [None; 2]),
         (None, json!({ "writeQueues": 9 }), Invalid, 0, [None; 2]),
+        (None, json!({ "ordered": true }), InSync, 2, both(8, 8)),
+        (Some(topic(8, 8)), json!({ "ordered": true }), InSync, 2, both(8, 8)),
+        // The queues change only when the list is there to keep the order.
+        (Some(topic(4, 4)), json!({ "ordered": true }), Blocked, 2, both(4, 4)),
+        (Some(listed(4)), json!({ "ordered": true }), InSync, 2, both(8, 8)),
+        (Some(listed(16)), json!({ "force": true }), InSync, 2, both(16, 8)),
         (None, on(1), InSync, 1, [None, Some((8, 8))]),
-        (Some(topic(8, 8)), on(1), InSync, 1, [Some((8, 0)), Some((8, 8))]),
+        (Some(topic(8, 8)), on(1), InSync, 2, [Some((8, 0)), Some((8, 8))]),
         (Some(topic(8, 8)), on(5), Blocked, 0, both(8, 8)),
     ];
     for (observed, spec, reason, calls, queues) in cases {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use layout::declared::format_placement;
 use manifest::documents::{MessageType, Permission, PlacementType, Queues, TopicSpec};
 use manifest::units::{format_duration, parse_duration_with_days};
 
@@ -31,12 +32,21 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
     if comparison.document.deleting {
         return delete(comparison, spec);
     }
-    if !input.masters.iter().any(|master| master.state == GroupState::Active && is_placed(spec, master)) {
+    if !input.masters.iter().any(|master| is_placed(spec, master) && can_host(master, &name)) {
         let why = "spec.placement selects no broker group that is active; select an active one";
         return comparison.outcome.set_reason(Reason::Blocked, why.to_owned());
     }
 
+    let is_managed = comparison.document.is_managed();
+    if is_managed && spec.ordered == Some(true) && moves_keys_without_list(comparison, spec) {
+        return request_list(comparison);
+    }
+
     let shrinks = may_shrink(comparison, spec);
+    let placement = (spec.placement.kind == PlacementType::Groups)
+        .then(|| spec.placement.groups.iter().map(|index| index.unsigned_abs()).collect::<BTreeSet<_>>());
+    let has_ordered_type = matches!(spec.message_type, MessageType::Fifo | MessageType::Lite);
+
     comparison.outcome.status.groups.clear();
     // Skip joining groups: they copy the topics of the other groups and wait until the copies match.
     for (master, tables) in
@@ -50,8 +60,14 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
 
         let untyped = spec.message_type == MessageType::Normal
             && observed.is_some_and(|observed| observed.message_type.is_none());
+        let listed_queues = observed.and_then(|topic| topic.listed_queues);
         let desired = Topic {
-            read_queues: observed.filter(|_| !shrinks).map_or(0, queues).max(spec.read_queues),
+            listed_queues,
+            read_queues: observed
+                .filter(|_| !shrinks)
+                .map_or(0, queues)
+                .max(spec.read_queues)
+                .max(listed_queues.unwrap_or(0)),
             write_queues: if placed { spec.write_queues } else { 0 },
             readable: spec.permission != Permission::Write,
             writable: spec.permission != Permission::Read,
@@ -61,9 +77,22 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
                 .as_deref()
                 .and_then(parse_duration_with_days)
                 .map(|period| period.as_secs() / 3_600),
+            ordered: spec.ordered.unwrap_or_else(|| match observed {
+                // The topic gets its type with this update.
+                Some(observed) if observed.message_type.is_none() => observed.ordered || has_ordered_type,
+                Some(observed) => observed.ordered,
+                None => has_ordered_type,
+            }),
+            // A topic that is only observed matches its placement if its write queues do.
+            placement: if is_managed {
+                placement.clone()
+            } else {
+                observed.and_then(|topic| topic.placement.clone())
+            },
+            spread: spec.placement.spread,
         };
 
-        let reported = if comparison.document.is_managed() { Some(&desired) } else { observed };
+        let reported = if is_managed { Some(&desired) } else { observed };
         comparison.outcome.status.groups.extend(reported.map(|topic| Queues {
             index: master.index.into(),
             read_queues: topic.read_queues,
@@ -75,6 +104,46 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
             Change::Topic(desired),
         );
     }
+}
+
+/// Returns whether the document changes the write queues of a topic that has producers but no queue list yet.
+fn moves_keys_without_list(comparison: &Comparison<'_>, spec: &TopicSpec) -> bool {
+    let active =
+        comparison.input.reachable_masters().filter(|(master, _)| master.state == GroupState::Active);
+    let copies =
+        Vec::from_iter(active.map(|(master, tables)| (master, tables.topics.get(&comparison.entity.name))));
+    let existing = || copies.iter().filter_map(|(_, topic)| *topic);
+
+    let differs = |(master, topic): &(&Master, Option<&Topic>)| {
+        let wanted = if is_placed(spec, master) { spec.write_queues } else { 0 };
+        topic.map_or(0, |topic| topic.write_queues) != wanted
+    };
+    existing().any(|topic| topic.writable && topic.write_queues > 0)
+        && existing().all(|topic| topic.listed_queues.is_none())
+        && copies.iter().any(differs)
+}
+
+/// Marks the topic as ordered, and changes nothing else.
+fn request_list(comparison: &mut Comparison<'_>) {
+    let input = comparison.input;
+    for (master, tables) in
+        input.reachable_masters().filter(|(master, _)| master.state != GroupState::Joining)
+    {
+        if let Some(observed) = tables.topics.get(&comparison.entity.name) {
+            let desired = Topic { ordered: true, ..observed.clone() };
+            comparison.plan_update(master, differences(observed, &desired), Change::Topic(desired));
+        }
+    }
+
+    let why = "its write queues change when it has a fixed queue list, usually within a minute; otherwise upgrade the cluster, \
+               or delete the topic's order configuration on the name servers";
+    comparison.outcome.set_reason(Reason::Blocked, why.to_owned());
+}
+
+/// A draining broker group accepts messages for as long as the placement of one of its topics needs it.
+fn can_host(master: &Master, topic: &str) -> bool {
+    let has_topic = master.tables.as_ref().is_ok_and(|tables| tables.topics.contains_key(topic));
+    master.state == GroupState::Active || (master.state == GroupState::Draining && has_topic)
 }
 
 fn is_placed(spec: &TopicSpec, master: &Master) -> bool {
@@ -90,6 +159,8 @@ fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
     let kind = |topic: &Topic| topic.message_type.clone().unwrap_or_else(|| "unspecified".to_owned());
     let retention =
         |topic: &Topic| topic.retention_hours.map_or("unspecified".to_owned(), |hours| format!("{hours}h"));
+    let placement =
+        |topic: &Topic| topic.placement.as_ref().map_or("unspecified".to_owned(), format_placement);
     let all = [
         difference("readQueues", observed.read_queues, desired.read_queues),
         difference("writeQueues", observed.write_queues, desired.write_queues),
@@ -97,6 +168,9 @@ fn differences(observed: &Topic, desired: &Topic) -> Vec<String> {
         difference("writable", observed.writable, desired.writable),
         difference("messageType", kind(observed), kind(desired)),
         difference("retention", retention(observed), retention(desired)),
+        difference("ordered", observed.ordered, desired.ordered),
+        difference("placement", placement(observed), placement(desired)),
+        difference("spread", observed.spread, desired.spread),
     ];
     all.into_iter().flatten().collect()
 }

@@ -13,6 +13,7 @@ use crate::labels::{CLUSTER_UID, template_hash};
 use crate::names::format_groups;
 use crate::object::{Kind, Object};
 use crate::observed::{Observed, ObservedCluster};
+use crate::queue_lists::affected;
 use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, Waiting};
 use objects::{Change, ObjectChange};
 
@@ -32,6 +33,9 @@ pub struct Report {
     pub write_pauses: Vec<WritePause>,
     /// Changes to groups, volumes and identities, in order.
     pub steps: Vec<String>,
+    /// What a change of broker groups does to ordered and placed topics.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub topics: Vec<String>,
     /// Waits that need an administrator or that timed out.
     pub waits: Vec<Wait>,
     /// Consequences that hide messages or stop writes, which an administrator should approve before applying.
@@ -107,6 +111,11 @@ impl Report {
                 .map(|pause| write_pause(pause, &dry_run.after.cluster.status))
                 .collect(),
             steps: steps(initial, dry_run),
+            topics: affected::describe(
+                &initial.cluster.status.topics,
+                &initial.cluster.status,
+                &dry_run.after.cluster.status,
+            ),
             waits: waits(dry_run),
             approvals: Vec::from_iter(mqtt::lost_state(
                 &initial.cluster.status,

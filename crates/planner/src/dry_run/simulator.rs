@@ -314,7 +314,7 @@ impl Simulator {
             }
             StepResult::Call(MemberCall::Command { command, .. }) => self.controllers.execute(command),
             // The simulation does not track which topics and subscription groups exist on only one group.
-            StepResult::Call(MemberCall::CopyExclusiveMetadata { .. }) => {}
+            StepResult::Call(MemberCall::CopyExclusiveMetadata { .. } | MemberCall::ChangeQueueLists(_)) => {}
         }
     }
 

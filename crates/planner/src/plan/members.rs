@@ -7,9 +7,9 @@ use manifest::cluster::status::GroupState;
 use manifest::cluster::{IdleGroups, TopicInheritance};
 use serde_json::json;
 
-use super::ensure;
 use super::scale_in::Progress;
 use super::scale_in::elapsed;
+use super::{ensure, key_moves};
 use crate::desired::Desired;
 use crate::labels::ROLE;
 use crate::names::format_groups;
@@ -105,12 +105,16 @@ fn recent_failover<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observed
 }
 
 /// Copies the topics and subscription groups that only a draining group has to the other groups. This happens
-/// immediately, because producers cannot send to such a topic until then. An ordered topic is copied only after it is
-/// drained, so that new messages are not read before old ones. Dead letters move last, because they are listed twice
-/// from then until the group is gone.
+/// immediately, because producers cannot send to such a topic until then. An ordered topic without a fixed queue list is
+/// copied only after it is drained, so that new messages are not read before old ones. Dead letters move last, because
+/// they are listed twice from then until the group is gone.
 pub(super) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) {
     for from in outcome.records.in_state(GroupState::Draining) {
         let Some(Observation::Known(found)) = desired.observed.drains.get(&from) else { continue };
+        if key_moves::hold_on_leaving(desired, from).is_some() {
+            continue;
+        }
+
         let mut what = found.exclusive.clone();
         what.topics.retain(|topic| !found.unread_ordered.contains(topic));
         let waits_for_idle =

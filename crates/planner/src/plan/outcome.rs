@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use manifest::cluster::status::{AdmissionChange, GroupState};
+use manifest::cluster::status::{AdmissionChange, GroupState, KeyMove};
 
 use crate::plan::archive::ArchiveRecord;
 use crate::plan::groups::Records;
@@ -23,6 +23,7 @@ pub(crate) struct Outcome {
     pub(crate) mqtt_home: Option<u32>,
     /// Progress of each draining group.
     pub(crate) drains: BTreeMap<u32, Progress>,
+    pub(crate) key_moves: Vec<KeyMove>,
     /// Number of name servers in the address list of brokers and clients.
     pub(crate) listed: u32,
     pub(crate) rollout: Rollout,

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::applied_config::{configured_permission, permission_since};
 use super::groups::Records;
+use super::key_moves::has_producers;
 use super::rollout::{self, RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
 use super::{controller_commands, outdated, service_redirect, window};
@@ -136,8 +137,8 @@ fn rollout_view(
     let empty = ObservedGroup::default();
     let group = observed.groups.get(&index).unwrap_or(&empty);
     let template = resources::brokers::template(desired, index);
-    let active =
-        !group.follows && records.groups.get(&index).is_some_and(|record| record.state == GroupState::Active);
+    let active = !group.follows
+        && records.groups.get(&index).is_some_and(|record| has_producers(desired, index, record.state));
     let configured = configured_permission(desired, index);
     let is_serving = active && group.master_is_ready();
 

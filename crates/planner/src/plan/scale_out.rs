@@ -5,6 +5,7 @@
 //! locally. Both skip messages unless they discover the queue while it is still empty.
 
 use super::applied_config::{configured_permission, is_confirmed, permission_since};
+use super::key_moves::hold_on_joining;
 use super::members::inherits;
 use crate::desired::Desired;
 use crate::desired::topology::{HIDDEN, READ_ONLY};
@@ -19,6 +20,7 @@ pub(super) fn has_joined(desired: &Desired, members: &ObservedMembers, group: u3
     let until =
         permission_since(desired, members, group, READ_ONLY).and_then(|since| since.checked_add(time).ok());
     is_complete(desired, members, group)
+        && hold_on_joining(desired, group).is_none()
         && (time.is_zero() || until.is_some_and(|until| until <= desired.now))
 }
 

@@ -2,18 +2,19 @@
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::GroupState;
-use manifest::cluster::{ScaleInPolicy, WhenScaled};
+use manifest::cluster::{ClusterStatus, ScaleInPolicy, WhenScaled};
 
 use super::applied_config::{configured_permission, permission_since, unconfirmed};
 use super::groups::Records;
 use super::scale_in::{self, Progress};
 use super::scale_out::has_joined;
-use super::{archive, groups, mqtt_home};
+use super::{archive, groups, key_moves, mqtt_home};
 use crate::desired::Desired;
 use crate::desired::topology::{READ_ONLY, READ_WRITE};
 use crate::observed::Observation;
 use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::plan::outcome::Outcome;
+use crate::queue_lists::{MOVING_KEYS, affected};
 use crate::step::Waiting;
 
 pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
@@ -87,7 +88,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         };
 
         let message = format!("broker group {index}: {message}");
-        let blocked = !["Draining", "ObservationFailed"].contains(&reason);
+        let blocked = !["Draining", MOVING_KEYS, "ObservationFailed"].contains(&reason);
         outcome.waiting.push(Waiting { reason, message, blocked });
     }
 }
@@ -97,6 +98,7 @@ pub(super) fn transition_event(
     desired: &Desired,
     before: &Records,
     after: &Records,
+    status: &ClusterStatus,
 ) -> Option<(&'static str, String)> {
     let entered = |state| {
         let is_new = |index: &u32| before.groups.get(index).is_some_and(|before| before.state != state);
@@ -115,10 +117,18 @@ pub(super) fn transition_event(
         (GroupState::Draining, "DrainStarted", drain),
         (GroupState::Active, "GroupScaledOut", "accepts messages"),
     ];
-    events.into_iter().find_map(|(state, event, text)| {
+    let event = events.into_iter().find_map(|(state, event, text)| {
         let groups = Vec::from_iter(entered(state).iter().map(|index| format!("broker group {index}")));
         (!groups.is_empty()).then(|| (event, format!("{}: {text}", groups.join(", "))))
-    })
+    });
+
+    let topics = key_moves::summary(desired);
+    let effects = affected::describe(&topics, &desired.observed.cluster.status, status);
+    if effects.is_empty() {
+        return event;
+    }
+    let (event, text) = event.unwrap_or_else(|| ("GroupJoining", "broker groups are added".to_owned()));
+    Some((event, format!("{text}; {}", effects.join("; "))))
 }
 
 /// Says what the removal of these groups abandons. A group that was still joining has no drain, and no messages.
@@ -148,13 +158,25 @@ pub(super) fn drain(
     group: u32,
     started: Option<Timestamp>,
 ) -> Progress {
+    let hold = key_moves::hold_on_leaving(desired, group);
+    if let Some(progress) = hold
+        .as_ref()
+        .and_then(|hold| key_moves::drain_progress(desired, hold, started.unwrap_or(desired.now)))
+    {
+        return progress;
+    }
+
     let settings = &desired.spec().brokers.scale_in;
     let times = desired.validated.times();
 
     // The drain was measured on the master in the status. If that is not the current master, it may lack messages.
     let is_from_master = desired.observed.cluster.master(group) == desired.master(group);
-    let observed =
-        desired.observed.drains.get(&group).and_then(Observation::known).filter(|_| is_from_master);
+    let observed = desired
+        .observed
+        .drains
+        .get(&group)
+        .and_then(Observation::known)
+        .filter(|_| is_from_master && hold.is_none());
     let unconfirmed = unconfirmed(desired, members, group, READ_ONLY);
     let of_group = members.groups.get(&group);
     let is_ready = |ordinal| of_group.is_some_and(|group| group.workload.is_ready(ordinal));

@@ -10,7 +10,7 @@ use super::applied_config::{name_servers_since, permission_since};
 use super::name_servers::{self, NameServers};
 use super::replicas::{self, Replicas};
 use super::rollout::{RestartMethod, RolloutDecision};
-use super::{closed_services, controllers, identity, scale_out, service_redirect, volumes};
+use super::{closed_services, controllers, identity, key_moves, scale_out, service_redirect, volumes};
 use crate::desired::Desired;
 use crate::desired::topology::{GroupTopology, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
 use crate::labels::{REPLACE, STORE_ID};
@@ -75,9 +75,9 @@ pub(super) fn decide_topology(
         outcome.waiting.extend(volumes.waiting.clone());
         let permission = match record.state {
             GroupState::Joining => scale_out::permission(desired, members, index, outcome),
-            GroupState::Draining | GroupState::Removing => READ_ONLY,
-            GroupState::Active if desired.spec().stopped || decision.read_only.contains(&index) => READ_ONLY,
-            GroupState::Active => READ_WRITE,
+            _ if desired.spec().stopped || decision.read_only.contains(&index) => READ_ONLY,
+            state if key_moves::has_producers(desired, index, state) => READ_WRITE,
+            _ => READ_ONLY,
         };
 
         let stores = stores(desired, group, index, addressed, outcome);

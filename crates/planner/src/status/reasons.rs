@@ -41,6 +41,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "Draining",
             "IdleGroup",
             "OrderedTopic",
+            "MovingKeys",
+            "PlacedTopic",
             "Degraded",
             "Unavailable",
             "Paused",
@@ -80,7 +82,18 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "Blocked",
         ],
     ),
-    ("ChangePending", &["AwaitingApproval", "WindowClosed", "Draining", "IdleGroup", "OrderedTopic"]),
+    (
+        "ChangePending",
+        &[
+            "AwaitingApproval",
+            "WindowClosed",
+            "Draining",
+            "IdleGroup",
+            "OrderedTopic",
+            "MovingKeys",
+            "PlacedTopic",
+        ],
+    ),
     (
         "Degraded",
         &[
@@ -134,6 +147,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
         &[
             "Draining",
             "OrderedTopic",
+            "MovingKeys",
+            "PlacedTopic",
             "IdleGroup",
             "LastWritableGroup",
             "MqttHomeGroup",
@@ -513,7 +528,7 @@ pub const MANUAL: &[Reason] = &[
         "GroupsMissing",
         "The archive has broker groups that this cluster never had. Their messages are not restored.",
         "Raise `brokers.groups` until the cluster has them. If the primary has removed a broker group with a lower index, \
-         then lower `brokers.groups` again and name that index in `brokers.remove`.",
+         list the indexes that the primary has in `brokers.groupIndexes`.",
     ),
     entry(
         "GroupWithoutMaster",
@@ -591,6 +606,14 @@ pub const MANUAL: &[Reason] = &[
          one broker group at a time, the operator drains its producers and restarts all its replicas.",
         "Wait. A broker group begins when the controllers have a leader and all its replicas are ready. \
          `brokers.rollout` applies as for any restart.",
+    ),
+    entry(
+        "MovingKeys",
+        "The operator moves keys of an ordered topic to other queues. It first waits until every consumer group is nearly \
+         current; producers continue meanwhile. A broker group that is being removed accepts messages until its keys have moved.",
+        "Usually nothing. `status.topics.moves` says what each topic waits for. Start or delete a consumer group that it \
+         names. With `brokers.scaleIn.idleGroups: Drop` and `ignoreIdleGroupsAfter`, a move does not wait for offline \
+         consumer groups, and they can read out of order later.",
     ),
     entry(
         "MqttHomeGroup",
@@ -687,11 +710,11 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "OrderedTopic",
-        "A draining broker group has unread messages of an ordered topic, or a topic's order configuration names the \
-         broker group. New messages with the same key go to another broker group, where consumers may read them \
+        "A draining broker group has unread messages of an ordered topic that has no fixed queue list, or a topic's order \
+         configuration names the broker group. New messages with the same key go to another broker group, where consumers may read them \
          before the older ones.",
         "Stop the topic's producers until every message is read. The operator then removes the broker group, and the \
-         producers can start again. To keep the order throughout, stop them before you lower `brokers.groups`. If the \
+         producers can start again. To avoid this, upgrade the cluster and give the topic a fixed queue list first. If the \
          message mentions the order configuration, set it again without this broker group: `mqadmin updateOrderConf \
          -m put`. `brokers.scaleIn.policy: Force` skips the whole drain: unread messages of all topics are not \
          delivered, and are kept or deleted with the volumes, as `brokers.storage.whenScaled` says.",
@@ -714,6 +737,13 @@ pub const MANUAL: &[Reason] = &[
         "`paused: true`: the operator has stopped reconciling. Pods keep running, and Kubernetes restarts those that \
          fail. Deleting the cluster still works.",
         "Set `paused: false` when you are done.",
+    ),
+    entry(
+        "PlacedTopic",
+        "The placement of a topic names a broker group that is being removed, and no other active one. The broker group \
+         keeps accepting messages.",
+        "Change `spec.placement` of the `RocketMQTopic`, or cancel the scale-in. If that resource was deleted, remove the \
+         topic's attribute `queue.placement` with `mqadmin updateTopic`, or delete the topic.",
     ),
     entry(
         "PodDoesNotRun",

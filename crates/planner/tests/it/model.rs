@@ -9,6 +9,7 @@
 mod access;
 mod archive;
 mod failover;
+mod key_moves;
 pub mod kubernetes;
 pub mod operator;
 mod platform;

@@ -12,6 +12,7 @@ impl View<'_, '_> {
         let requested = [
             "Draining",
             "OrderedTopic",
+            "PlacedTopic",
             "IdleGroup",
             "LastWritableGroup",
             "MqttHomeGroup",
@@ -22,6 +23,10 @@ impl View<'_, '_> {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }
         if self.groups.iter().any(is_leaving) {
+            // Keys also move without a scale-in.
+            if let Some(waiting) = self.waiting(&["MovingKeys"]) {
+                return Some(state("False", waiting.reason, waiting.message.clone()));
+            }
             return Some(state("False", "Draining", "a drained group is removed"));
         }
 

@@ -4,11 +4,12 @@
 use manifest::cluster::status::GroupState;
 
 use crate::plan::scale_in::Progress;
+use crate::queue_lists::{MOVING_KEYS, PLACED_TOPIC};
 use crate::status::conditions::View;
 use crate::step::{Disruption, NOT_ITS_TURN, Waiting};
 
 const RESTART_WAITS: [&str; 2] = ["AwaitingApproval", "WindowClosed"];
-const DRAIN_WAITS: [&str; 3] = ["Draining", "IdleGroup", "OrderedTopic"];
+const DRAIN_WAITS: [&str; 5] = ["Draining", "IdleGroup", "OrderedTopic", MOVING_KEYS, PLACED_TOPIC];
 
 impl View<'_, '_> {
     pub(super) fn pending_change(&self) -> Option<&Waiting> {
@@ -23,10 +24,12 @@ impl View<'_, '_> {
         self.waiting(&RESTART_WAITS).filter(|_| !is_active)
     }
 
-    /// Returns what a drain waits for, if all groups that are being removed are read-only and wait for their clients.
+    /// Returns what a drain or a move of keys waits for, if all groups that are being removed wait for their clients.
     pub(super) fn pending_drain(&self) -> Option<&Waiting> {
         let waits_for_clients = |progress: &Progress| match progress {
-            Progress::Waiting { reason, phase, .. } => *phase == "Draining" && DRAIN_WAITS.contains(reason),
+            Progress::Waiting { reason, phase, .. } => {
+                ["Draining", MOVING_KEYS].contains(phase) && DRAIN_WAITS.contains(reason)
+            }
             Progress::MovingLossCounts | Progress::Drained => false,
         };
         let is_pending = self.outcome.drains.values().all(waits_for_clients)

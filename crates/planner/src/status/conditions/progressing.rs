@@ -113,6 +113,8 @@ impl View<'_, '_> {
             "TimedOut",
             "IdleGroup",
             "OrderedTopic",
+            "MovingKeys",
+            "PlacedTopic",
             "MqttHomeGroup",
         ]);
         let text = waits.map_or_else(

@@ -15,6 +15,7 @@ use planner::observed::{
     ExclusiveMetadata, Observation, Observed, ObservedBroker, ObservedCluster, ObservedDrain, ObservedNode,
     ObservedPvc, ObservedSecret, ObservedStorageClass, OperatorSettings, StoreState,
 };
+use planner::queue_lists::{ListChange, ObservedTopics};
 use planner::step::{Plan, Waiting};
 use serde_json::{Value, json};
 
@@ -74,6 +75,9 @@ pub struct World {
     pub stale_revisions: BTreeMap<String, i64>,
     pub secrets: BTreeMap<String, Option<ObservedSecret>>,
     pub bucket: Bucket,
+    /// What the operator observes of ordered topics, and the changes that it has requested. See `key_moves.rs`.
+    pub ordered_topics: ObservedTopics,
+    pub list_changes: Vec<ListChange>,
     /// Brokers, each with a name server that it does not reach.
     pub unregistered: BTreeSet<(String, String)>,
     views: Vec<(Validated, Observed)>,
@@ -122,6 +126,8 @@ impl World {
             stale_revisions: BTreeMap::new(),
             secrets: BTreeMap::new(),
             bucket: Bucket::default(),
+            ordered_topics: ObservedTopics::default(),
+            list_changes: Vec::new(),
             views: Vec::new(),
         }
     }
@@ -330,7 +336,8 @@ impl World {
 
     /// Returns the current observed state. With `faults`, members randomly fail to respond.
     pub fn observed(&self, random: &mut Random, faults: bool) -> Observed {
-        let mut observed = Observed { secrets: self.secrets.clone(), ..self.state() };
+        let mut observed =
+            Observed { secrets: self.secrets.clone(), topics: self.ordered_topics.clone(), ..self.state() };
         let newest = self.access().map(|record| record.revision);
         for (pod, member) in &self.members {
             let unresponsive = member.starts_in > 0 || (faults && random.one_in(15));

@@ -112,6 +112,7 @@ fn execute(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String
         StepResult::Call(MemberCall::CopyExclusiveMetadata { from, .. }) => {
             world.handed_over.insert(from);
         }
+        StepResult::Call(MemberCall::ChangeQueueLists(changes)) => world.list_changes.extend(changes),
         StepResult::Call(MemberCall::CopyMetadata { to, .. }) => *world.topics.entry(to).or_default() += 3,
     }
     Ok(true)
@@ -449,6 +450,7 @@ fn summarize(action: &Action) -> String {
         Action::CopyMetadata { from, to } => format!("CopyMetadata {from:?} {to}"),
         Action::Command { command, .. } => format!("{command:?}"),
         Action::CopyExclusiveMetadata { from, .. } => format!("HandOver {from}"),
+        Action::ChangeQueueLists(changes) => format!("{:?} {}", changes[0].kind, changes[0].topic),
         Action::WriteSecret(issue) => format!("Issue {}", issue.object.reference),
         Action::AddFinalizer => "AddFinalizer".to_owned(),
         Action::RemoveFinalizer => "RemoveFinalizer".to_owned(),

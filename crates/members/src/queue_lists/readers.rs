@@ -1,0 +1,278 @@
+//! Finds the readers that have not consumed the queues that keys leave. They are those that a drain would wait for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use client::transactions::{self, Open};
+use client::{Client, Connections, broker, now_ms, queue_layouts, replica, survey};
+use layout::LayoutState;
+use planner::observed::{GroupState, MQTT_SESSIONS};
+use planner::queue_lists::{OPEN_TRANSACTIONS, ObservedTopics};
+use protocol::bodies::open_transactions::OpenTransaction;
+use protocol::bodies::queue_layout::PauseQueues;
+
+use crate::Groups;
+use crate::drain::remaining::{Bounds, Reader, Snapshot, Topic};
+use crate::drain::{self, QueryError, broadcasts, mqtt, try_join_limited};
+
+/// A reader is nearly current if it has consumed all older messages. Clients commit every 5 seconds.
+const MAX_LAG_MS: i64 = 7_000;
+/// The lag of lite topics is only known as a number of messages.
+const MAX_LITE_LAG: u64 = 100;
+/// Connected MQTT sessions store their position once a minute.
+const MAX_MQTT_LAG_MS: i64 = 120_000;
+
+/// The maximum number of open transactions of a master that are searched. No key moves while it has more.
+const MAX_TRANSACTIONS: usize = 16_384;
+
+const TRANSACTIONS: Reader = Reader { unread: 1, is_connected: true, consumed: 0 };
+
+/// The queues that keys leave, by index of the broker group and by topic.
+pub(crate) type ClosingQueues = BTreeMap<u32, BTreeMap<String, Range<u32>>>;
+
+/// Readers with unread messages, by topic and name.
+pub(crate) type Readers = BTreeMap<String, BTreeMap<String, Reader>>;
+
+/// A master that has queues which keys leave.
+pub(crate) struct Source {
+    pub(crate) index: u32,
+    pub(crate) queues: BTreeMap<String, Range<u32>>,
+    name: String,
+    client: Client,
+    /// All masters. One of them may store MQTT sessions.
+    masters: Vec<Client>,
+    /// Who is expected to read the topics.
+    snapshot: Snapshot,
+    /// The topics of the transactions that were open when the pause began and still are, by physical offset.
+    transactions: Option<BTreeMap<i64, String>>,
+    /// The closing queues of each topic, as they were when its last transaction had ended. Later messages are timers or
+    /// come from MQTT, and have no order with those of producers.
+    targets: BTreeMap<String, Topic>,
+}
+
+/// The state of one topic's closing queues on one master.
+pub(crate) struct Backlog {
+    pub(crate) ends: BTreeMap<i32, i64>,
+    pub(crate) readers: BTreeMap<String, Reader>,
+}
+
+/// Returns the queues that the prepared moves will close.
+pub(crate) fn closing_queues(topics: &ObservedTopics) -> ClosingQueues {
+    let mut closing = ClosingQueues::new();
+    for (index, master) in &topics.masters {
+        for (name, copy) in master.known().iter().flat_map(|master| &master.topics) {
+            if let Some(queues) = copy.state.as_ref().and_then(LayoutState::queues_to_seal) {
+                closing.entry(*index).or_default().insert(name.clone(), queues);
+            }
+        }
+    }
+    closing
+}
+
+/// Connects to the masters that have closing queues, and finds their readers.
+pub(crate) async fn sources(
+    connections: &Connections,
+    groups: &Groups,
+    closing: ClosingQueues,
+) -> Result<Vec<Source>, QueryError> {
+    if closing.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let serving = groups
+        .running()
+        .filter(|group| group.state != GroupState::Joining)
+        .map(|group| group.index)
+        .collect();
+    let masters = super::connect(connections, groups, serving).await?;
+
+    let mut sources = Vec::new();
+    for (index, queues) in closing {
+        let name = groups.master_of(index)?.name.clone();
+        let client = masters.get(&index).ok_or(QueryError::NoMaster { index })?.clone();
+        let others =
+            Vec::from_iter(masters.iter().filter(|(other, _)| **other != index).map(|(_, at)| at.clone()));
+        let masters = Vec::from_iter(masters.values().cloned());
+
+        let topics = BTreeSet::from_iter(queues.keys().cloned());
+        let mut snapshot = drain::take_snapshot(client.clone(), others, Some(&topics)).await?;
+        snapshot.without_readers = drain::first_readers::awaited(&snapshot, &client).await?;
+        mqtt::add_readers(&mut snapshot, (&name, &client), &masters).await?;
+        sources.push(Source {
+            index,
+            queues,
+            name,
+            client,
+            masters,
+            snapshot,
+            transactions: None,
+            targets: BTreeMap::new(),
+        });
+    }
+    Ok(sources)
+}
+
+/// Returns the readers that are offline or more than a few seconds behind. Pauses nothing.
+pub(crate) async fn late(sources: &[Source]) -> Result<Readers, QueryError> {
+    let mut all = Readers::new();
+    for (topic, readers) in
+        try_join_limited(sources.iter().map(Source::late_readers)).await?.into_iter().flatten()
+    {
+        let of_topic = all.entry(topic).or_default();
+        for (name, reader) in readers {
+            let add = |sum: &mut Reader| sum.consumed = sum.consumed.wrapping_add(reader.consumed);
+            of_topic.entry(name).and_modify(add).or_insert(reader);
+        }
+    }
+    Ok(all)
+}
+
+/// The pause of one topic's closing queues on one master.
+pub(crate) struct Pause {
+    client: Client,
+    topic: String,
+    first_queue: u32,
+}
+
+impl Pause {
+    /// Rejects sends for `duration` from now, and makes the consumers commit.
+    pub(crate) async fn set(&self, duration: Duration) -> Result<(), QueryError> {
+        let duration_ms = duration.as_millis() as u64;
+        let request = PauseQueues { topic: self.topic.clone(), first_queue: self.first_queue, duration_ms };
+        Ok(queue_layouts::pause(&self.client, &request).await?)
+    }
+}
+
+impl Source {
+    /// Returns the pause of a topic that has closing queues here.
+    pub(crate) fn pause_of(&self, topic: &str) -> Pause {
+        // The lag of lite topics covers all queues of their parent.
+        let first_queue = if self.lite_groups(topic).next().is_some() { 0 } else { self.queues[topic].start };
+        Pause { client: self.client.clone(), topic: topic.to_owned(), first_queue }
+    }
+
+    /// Returns the backlog of each topic. Their queues must be paused.
+    pub(crate) async fn backlogs(&mut self) -> Result<BTreeMap<String, Backlog>, QueryError> {
+        // A commit appends to a paused queue, and the key's next message follows it.
+        if self.transactions.as_ref().is_none_or(|open| !open.is_empty()) {
+            let halves = self.open_transactions().await?.into_iter();
+            let open = BTreeMap::from_iter(halves.map(|half| (half.physical_offset, half.topic)));
+            self.transactions
+                .get_or_insert_with(|| open.clone())
+                .retain(|offset, _| open.contains_key(offset));
+        }
+        let snapshot = self.refreshed().await?;
+
+        let mut backlogs = BTreeMap::new();
+        for (name, topic) in &snapshot.topics {
+            let backlog = if self.transactions.iter().flatten().any(|(_, topic)| topic == name) {
+                Backlog {
+                    ends: BTreeMap::new(),
+                    readers: [(OPEN_TRANSACTIONS.to_owned(), TRANSACTIONS)].into(),
+                }
+            } else {
+                let target = self.targets.entry(name.clone()).or_insert_with(|| topic.clone());
+                let ends = target.queues.iter().map(|(id, bounds)| (*id, bounds.max)).collect();
+                Backlog { ends, readers: snapshot.unread_by_reader(name, target) }
+            };
+            backlogs.insert(name.clone(), backlog);
+        }
+        Ok(backlogs)
+    }
+
+    /// Returns the open transactions of the topics with closing queues.
+    async fn open_transactions(&self) -> Result<Vec<OpenTransaction>, QueryError> {
+        match transactions::open_at(&self.client, None, MAX_TRANSACTIONS).await? {
+            Open::Known(open) if open.halves.len() < MAX_TRANSACTIONS => {
+                Ok(open.halves.into_iter().filter(|half| self.queues.contains_key(&half.topic)).collect())
+            }
+            _ => Err(QueryError::TooManyTransactions { limit: MAX_TRANSACTIONS }),
+        }
+    }
+
+    async fn late_readers(&self) -> Result<Readers, QueryError> {
+        let snapshot = self.refreshed().await?;
+        let of_topics = snapshot.topics.keys().map(|name| self.late_readers_of(&snapshot, name));
+        let mut late =
+            Readers::from_iter(snapshot.topics.keys().cloned().zip(try_join_limited(of_topics).await?));
+
+        for half in self.open_transactions().await? {
+            if now_ms() - half.stored_at > MAX_LAG_MS {
+                late.entry(half.topic).or_default().insert(OPEN_TRANSACTIONS.to_owned(), TRANSACTIONS);
+            }
+        }
+
+        let topics = Vec::from_iter(self.queues.keys());
+        for (topic, oldest_ms) in
+            mqtt::oldest_unread((&self.name, &self.client), &self.masters, &topics).await?
+        {
+            if now_ms() - oldest_ms > MAX_MQTT_LAG_MS {
+                let sessions = Reader { unread: 1, is_connected: false, consumed: oldest_ms };
+                late.entry(topic).or_default().insert(MQTT_SESSIONS.to_owned(), sessions);
+            }
+        }
+        Ok(late)
+    }
+
+    async fn late_readers_of(
+        &self,
+        snapshot: &Snapshot,
+        name: &str,
+    ) -> Result<BTreeMap<String, Reader>, QueryError> {
+        let mut topic = snapshot.topics[name].clone();
+        let mut readers = snapshot.unread_by_reader(name, &topic);
+        if !readers.values().any(|reader| reader.is_connected) {
+            return Ok(readers);
+        }
+
+        // A consumer with a filter passes other messages only when its pull returns.
+        self.pause_of(name).set(Duration::ZERO).await?;
+        let limit_ms = now_ms() - MAX_LAG_MS;
+        for (id, bounds) in topic.queues.iter_mut().filter(|(_, bounds)| bounds.min < bounds.max) {
+            let queue = broker::Queue { topic: name, id: *id };
+            bounds.max = bounds.max.min(broker::search_offset(&self.client, queue, limit_ms).await?);
+        }
+
+        let behind = snapshot.unread_by_reader(name, &topic);
+        readers.retain(|group, reader| {
+            let tolerance = if self.lite_groups(name).any(|lite| lite == group) { MAX_LITE_LAG } else { 0 };
+            !reader.is_connected || behind.get(group).is_some_and(|behind| behind.unread > tolerance)
+        });
+        Ok(readers)
+    }
+
+    /// Returns the snapshot with only the closing queues, and with offsets that were read after their ends.
+    async fn refreshed(&self) -> Result<Snapshot, QueryError> {
+        let mut snapshot = self.snapshot.clone();
+        snapshot.topics.clear();
+
+        let stats =
+            try_join_limited(self.queues.keys().map(|topic| survey::queues(&self.client, topic))).await?;
+        for ((name, closing), queues) in self.queues.iter().zip(stats) {
+            let closing = queues.into_iter().filter(|(id, _)| closing.contains(&id.cast_unsigned()));
+            let queues =
+                closing.map(|(id, at)| (id, Bounds { min: at.min_offset, max: at.max_offset })).collect();
+            snapshot.topics.insert(name.clone(), Topic { ordered: true, queues });
+
+            for group in Vec::from_iter(self.lite_groups(name)) {
+                let unread = survey::unread_lite_messages(&self.client, group).await?;
+                snapshot.unread_lite.insert(format!("{name}@{group}"), unread);
+            }
+        }
+
+        snapshot.offsets = replica::offsets(&self.client).await?;
+        let is_reader = |group: &String| {
+            self.queues
+                .keys()
+                .any(|topic| self.snapshot.readers.get(topic).is_some_and(|all| all.contains(group)))
+        };
+        snapshot.connected.retain(|group, _| is_reader(group));
+        broadcasts::add_offsets(&mut snapshot, &self.name, &self.client).await?;
+        Ok(snapshot)
+    }
+
+    fn lite_groups<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+        self.snapshot.unread_lite.keys().filter_map(move |key| key.strip_prefix(topic)?.strip_prefix('@'))
+    }
+}

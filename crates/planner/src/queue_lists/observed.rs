@@ -1,0 +1,71 @@
+//! What masters, name servers and consumers report about ordered and placed topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use layout::LayoutState;
+
+use crate::observed::Observation;
+
+/// The ordered and placed topics of a cluster. A dry run leaves it empty, which means that there are none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ObservedTopics {
+    /// By index of the broker group.
+    pub masters: BTreeMap<u32, Observation<MasterTopics>>,
+    pub name_servers: Vec<Observation<NameServerLists>>,
+    /// For each topic with a prepared move: the readers that are behind on the queues that keys leave. A topic is missing
+    /// if that is unknown.
+    pub late_readers: BTreeMap<String, Vec<LateReader>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MasterTopics {
+    /// Its copies of the topics that are ordered or placed on any master.
+    pub topics: BTreeMap<String, TopicCopy>,
+    /// The other topics that have orderly consumers.
+    pub consumed_orderly: BTreeSet<String>,
+    /// Whether its release can close single queues. An older one only stores a list.
+    pub can_move_keys: bool,
+}
+
+/// A topic's settings on one master.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TopicCopy {
+    pub write_queues: u32,
+    pub is_writable: bool,
+    pub needs_list: bool,
+    /// Whether a user has asked for no list.
+    pub declines_list: bool,
+    pub placement: Option<BTreeSet<u32>>,
+    pub spread: Option<String>,
+    pub state: Option<LayoutState>,
+    pub obstacle: Option<Obstacle>,
+}
+
+/// Why the list of a topic must not be changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstacle {
+    UnreadableState,
+    /// The topic has no permission at all, as while it is restored from the archive.
+    Closed,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NameServerLists {
+    /// Its release ignores queue lists.
+    Unsupported,
+    Served {
+        /// The revision of the list in each topic's route.
+        revisions: BTreeMap<String, u32>,
+        /// The topics that have an order configuration instead.
+        overridden: BTreeSet<String>,
+    },
+}
+
+/// A consumer group, or another reader under the name that it has in a drain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LateReader {
+    pub name: String,
+    /// `None` while it has consumers.
+    pub offline_for: Option<Duration>,
+}

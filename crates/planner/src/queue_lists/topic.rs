@@ -1,0 +1,161 @@
+//! One topic on all broker groups.
+
+use std::collections::BTreeSet;
+
+use layout::{Layout, LayoutState, Phase};
+
+use super::{BrokerGroup, Input, ListWrite, MasterTopics, NameServerLists, TopicCopy};
+use crate::observed::{GroupState, Observation};
+
+pub(super) struct Topic<'a> {
+    pub(super) name: &'a str,
+    pub(super) input: &'a Input<'a>,
+    /// The broker groups whose master has responded, in the order of their names, which is that of a route.
+    pub(super) hosts: Vec<Host<'a>>,
+}
+
+/// A broker group with its copy of the topic, if it has one.
+pub(super) struct Host<'a> {
+    pub(super) index: u32,
+    pub(super) group: &'a BrokerGroup,
+    pub(super) copy: Option<&'a TopicCopy>,
+    pub(super) can_move_keys: bool,
+}
+
+impl Input<'_> {
+    pub(super) fn topics(&self) -> impl Iterator<Item = Topic<'_>> {
+        let masters = self.groups.keys().filter_map(|index| self.master(*index));
+        let names: BTreeSet<&String> = masters.flat_map(|master| master.topics.keys()).collect();
+        names.into_iter().map(|name| self.topic(name))
+    }
+
+    pub(super) fn master(&self, index: u32) -> Option<&MasterTopics> {
+        self.observed.masters.get(&index)?.known()
+    }
+
+    /// Returns whether a master may have topics that were not observed.
+    pub(super) fn is_unknown(&self, index: u32) -> bool {
+        !self.observed.masters.is_empty() && self.master(index).is_none()
+    }
+
+    /// Returns the broker groups that have had messages and whose master has not responded.
+    pub(super) fn unknown_groups(&self) -> impl Iterator<Item = (u32, &BrokerGroup)> {
+        let all = self.groups.iter().map(|(index, group)| (*index, group));
+        all.filter(|(index, group)| group.state != GroupState::Joining && self.is_unknown(*index))
+    }
+
+    pub(super) fn topic<'a>(&'a self, name: &'a str) -> Topic<'a> {
+        let host = |(index, group): (&u32, &'a BrokerGroup)| {
+            let master = self.master(*index)?;
+            // A joining group copies the settings of the others, so its own may be outdated.
+            let copy = master
+                .topics
+                .get(name)
+                .filter(|copy| group.state != GroupState::Joining || !copy.declines_list);
+            Some(Host { index: *index, group, copy, can_move_keys: master.can_move_keys })
+        };
+
+        let mut hosts = Vec::from_iter(self.groups.iter().filter_map(host));
+        hosts.sort_by_key(|host| &host.group.name);
+        Topic { name, input: self, hosts }
+    }
+}
+
+impl<'a> Topic<'a> {
+    /// Returns the copies whose settings count.
+    pub(super) fn copies(&self) -> impl Iterator<Item = &'a TopicCopy> {
+        self.hosts.iter().filter(|host| host.group.state != GroupState::Joining).filter_map(|host| host.copy)
+    }
+
+    pub(super) fn states(&self) -> impl Iterator<Item = (&Host<'a>, &'a LayoutState)> {
+        self.hosts.iter().filter_map(|host| Some((host, host.state()?)))
+    }
+
+    pub(super) fn newest(&self) -> Option<&'a Layout> {
+        self.states().map(|(_, state)| &state.current).max()
+    }
+
+    pub(super) fn host(&self, index: u32) -> Option<&Host<'a>> {
+        self.hosts.iter().find(|host| host.index == index)
+    }
+
+    /// Returns the broker group that a list names, if it has the topic.
+    pub(super) fn host_named(&self, name: &str) -> Option<&Host<'a>> {
+        self.hosts.iter().find(|host| host.copy.is_some() && host.list_name() == name)
+    }
+
+    /// The copies differ only while a change is being applied.
+    pub(super) fn placement(&self) -> Option<&'a BTreeSet<u32>> {
+        self.copies().filter_map(|copy| copy.placement.as_ref()).max()
+    }
+
+    pub(super) fn spread(&self) -> Option<&'a str> {
+        self.copies().filter_map(|copy| copy.spread.as_deref()).max()
+    }
+
+    /// Returns whether the topic is ordered, and producers would get its list.
+    pub(super) fn needs_list(&self) -> bool {
+        self.copies().any(|copy| copy.needs_list) && self.reason_against_list().is_none()
+    }
+
+    pub(super) fn reason_against_list(&self) -> Option<&'static str> {
+        let name_servers = &self.input.observed.name_servers;
+        let is_unsupported = |lists: &Observation<_>| lists.known() == Some(&NameServerLists::Unsupported);
+
+        if self.copies().any(|copy| copy.declines_list) {
+            Some("it is declared as not ordered")
+        } else if self.is_overridden() {
+            Some("its order configuration on the name servers takes precedence")
+        } else if !name_servers.is_empty() && name_servers.iter().all(is_unsupported) {
+            Some("the version of the name servers does not support it")
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn is_overridden(&self) -> bool {
+        self.name_servers().any(|lists| {
+            matches!(lists, NameServerLists::Served { overridden, .. } if overridden.contains(self.name))
+        })
+    }
+
+    /// Returns whether a name server has responded, and all that have route producers by this layout.
+    pub(super) fn is_served(&self, layout: &Layout) -> bool {
+        let serves = |lists: &NameServerLists| matches!(lists, NameServerLists::Served { revisions, .. } if revisions.get(self.name) == Some(&layout.revision));
+        self.name_servers().next().is_some() && self.name_servers().all(serves)
+    }
+
+    pub(super) fn all_name_servers_respond(&self) -> bool {
+        self.name_servers().count() == self.input.observed.name_servers.len()
+    }
+
+    pub(super) fn name_servers(&self) -> impl Iterator<Item = &NameServerLists> {
+        self.input.observed.name_servers.iter().filter_map(Observation::known)
+    }
+}
+
+impl<'a> Host<'a> {
+    pub(super) fn state(&self) -> Option<&'a LayoutState> {
+        self.copy?.state.as_ref()
+    }
+
+    /// Returns the name of the broker group in the topic's lists.
+    pub(super) fn list_name(&self) -> &'a str {
+        self.state().map_or(&self.group.name, |state| &state.group)
+    }
+
+    /// Returns how many queues it would have in the route of an ordinary topic.
+    pub(super) fn writable_queues(&self) -> u32 {
+        self.copy.filter(|copy| copy.is_writable).map_or(0, |copy| copy.write_queues)
+    }
+
+    /// Returns the write that replaces the observed state.
+    pub(super) fn write(&self, current: &Layout, phase: Phase) -> ListWrite {
+        ListWrite {
+            group: self.index,
+            expected: self.state().cloned(),
+            state: Some(LayoutState { group: self.list_name().to_owned(), current: current.clone(), phase }),
+            creates: self.copy.is_none(),
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Scaling with an ordered topic under the whole planner: permissions, conditions, status and events.
+
+use planner::observed::{GroupState, Observation};
+use planner::queue_lists::{ChangeKind, NameServerLists};
+use planner::step::Action;
+
+use super::brokers::{Cluster, name};
+use super::operator::Execution;
+use crate::model::Random;
+use crate::model::kubernetes::World;
+use crate::model::operator::{reconcile, settle};
+
+struct Scenario {
+    world: World,
+    cluster: Cluster,
+    /// Whether the masters accept changes of the list.
+    accepts_changes: bool,
+}
+
+fn manifest(brokers: &str) -> manifest::Validated {
+    let head =
+        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq, namespace: default }";
+    manifest::load(&format!(
+        "{head}\nspec: {{ brokers: {{ {brokers}, replicasPerGroup: 1, storage: {{ size: 10Gi }} }} }}"
+    ))
+    .unwrap()
+}
+
+impl Scenario {
+    /// Two broker groups with a topic that has no list yet.
+    fn new() -> Scenario {
+        let mut world = World::new(manifest("groups: 2"), false);
+        settle(&mut world);
+        let cluster = Cluster::new(2, None);
+        world.ordered_topics = cluster.observed();
+        Scenario { world, cluster, accepts_changes: true }
+    }
+
+    fn with_list() -> Scenario {
+        let mut scenario = Scenario::new();
+        scenario.run();
+        scenario
+    }
+
+    /// Edits `spec.brokers`, and returns the message of the first event.
+    fn edit(&mut self, brokers: &str) -> String {
+        self.world.manifest = manifest(brokers);
+        self.world.cluster.generation += 1;
+        let event = self.world.live_plan().steps.into_iter().find(|step| step.event.is_some());
+        self.run();
+        event.map(|step| step.reason).unwrap_or_default()
+    }
+
+    fn run(&mut self) {
+        let random = &mut Random::with_state(11);
+        for _ in 0..50 {
+            self.world.tick(random, false);
+            self.world.ordered_topics = self.cluster.observed();
+            reconcile(&mut self.world, random, false).unwrap();
+
+            for change in
+                std::mem::take(&mut self.world.list_changes).into_iter().filter(|_| self.accepts_changes)
+            {
+                Execution::new(change, 0).advance(&mut self.cluster, random, false);
+            }
+            self.cluster.register();
+        }
+    }
+
+    fn list(&self) -> String {
+        self.cluster.route().0.to_string().replace("mq-broker-", "g")
+    }
+
+    fn permission(&self, group: u32) -> &str {
+        &self.world.members[&format!("{}-0", name(group))].settings["brokerPermission"]
+    }
+
+    fn condition(&self, kind: &str) -> String {
+        let found = self
+            .world
+            .live_plan()
+            .status
+            .conditions
+            .into_iter()
+            .find(|condition| condition.kind == kind)
+            .unwrap();
+        format!("{} {}: {}", found.status, found.reason, found.message)
+    }
+
+    fn place(&mut self, group: u32) {
+        for (index, broker) in &mut self.cluster.brokers {
+            broker.topic.placement = Some([group].into());
+            broker.topic.write_queues = if *index == group { 4 } else { 0 };
+        }
+        self.run();
+    }
+}
+
+#[test]
+fn a_new_group_is_read_only_until_the_list_is_fixed_and_then_moves_no_key() {
+    let mut scenario = Scenario::new();
+    scenario.accepts_changes = false;
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.edit("groups: 3");
+    assert_eq!(scenario.permission(2), "4");
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert_eq!((scenario.permission(2), &*scenario.list()), ("6", "g0:4;g1:4"));
+}
+
+#[test]
+fn an_offline_consumer_group_is_named_and_the_draining_group_stays_writable() {
+    let mut scenario = Scenario::with_list();
+    scenario.cluster.consumer_is_offline = true;
+    let event = scenario.edit("groups: 1");
+    assert!(
+        event.ends_with("the keys of ordered topics move first, and each moving key pauses briefly: orders"),
+        "{event}"
+    );
+
+    assert_eq!((scenario.permission(1), &*scenario.list()), ("6", "g0:4;g1:4"));
+    assert_eq!(
+        scenario.condition("ScaleIn"),
+        "False MovingKeys: topic orders: its keys have not moved yet, and producers continue: consumer group billing has \
+         unread messages and no consumers (start one, or delete the consumer group)"
+    );
+    assert!(scenario.condition("Ready").starts_with("True MovingKeys"));
+    assert_eq!(scenario.world.live_plan().status.topics.moves[0].phase, "WaitingForConsumers");
+
+    scenario.edit("groups: 1, scaleIn: { idleGroups: Drop, ignoreIdleGroupsAfter: 2m }");
+    assert_eq!(scenario.list(), "g0:4;g1:4");
+    scenario.edit("groups: 1, scaleIn: { idleGroups: Drop, ignoreIdleGroupsAfter: 1m }");
+    assert_eq!((scenario.world.groups(), &*scenario.list()), (vec![0], "g0:4;g0:4"));
+}
+
+#[test]
+fn a_canceled_scale_in_moves_nothing_and_a_forced_one_does_not_wait() {
+    let mut scenario = Scenario::with_list();
+    scenario.cluster.consumer_is_offline = true;
+    scenario.edit("groups: 1");
+    scenario.edit("groups: 2");
+    assert!(scenario.condition("Ready").starts_with("True AllInSync"));
+    assert_eq!(scenario.list(), "g0:4;g1:4");
+
+    scenario.edit("groups: 1, scaleIn: { policy: Force }");
+    assert_eq!((scenario.world.groups(), &*scenario.list()), (vec![0], "g0:4;g0:4"));
+}
+
+#[test]
+fn a_scale_in_waits_while_a_placement_needs_the_group() {
+    let mut scenario = Scenario::new();
+    scenario.place(1);
+    let event = scenario.edit("groups: 1");
+    assert!(event.contains("block the drain until their placement changes: orders"), "{event}");
+    assert_eq!((scenario.permission(1), &*scenario.list()), ("6", "g1:4"));
+    assert!(
+        scenario
+            .condition("ScaleIn")
+            .starts_with("False PlacedTopic: broker group 1: the placement of topic orders")
+    );
+
+    scenario.place(0);
+    assert_eq!((scenario.world.groups(), &*scenario.list()), (vec![0], "g0:4"));
+}
+
+#[test]
+fn a_copy_of_the_cluster_with_other_broker_names_keeps_its_keys() {
+    let mut scenario = Scenario::new();
+    for (index, broker) in &mut scenario.cluster.brokers {
+        let current = "1/old-0:4;old-1:4/old-0:4;old-1:4//".parse().unwrap();
+        broker.topic.state = Some(layout::LayoutState {
+            group: format!("old-{index}"),
+            current,
+            phase: layout::Phase::Stable,
+        });
+    }
+    scenario.run();
+    assert_eq!(scenario.list(), "old-0:4;old-1:4");
+
+    scenario.edit("groups: 1");
+    assert_eq!(scenario.list(), "old-0:4;old-0:4");
+}
+
+#[test]
+fn a_list_that_routes_do_not_have_is_removed() {
+    let mut scenario = Scenario::with_list();
+    let overridden =
+        NameServerLists::Served { revisions: [].into(), overridden: ["orders".to_owned()].into() };
+    let cases = [
+        (vec![Observation::Known(overridden)], true),
+        (vec![Observation::Known(NameServerLists::Unsupported)], true),
+        (vec![Observation::Known(NameServerLists::Unsupported), Observation::Unknown], false),
+        (vec![], false),
+    ];
+
+    for (name_servers, is_removed) in cases {
+        scenario.world.ordered_topics.name_servers = name_servers;
+        let removes = |action: &Action| matches!(action, Action::ChangeQueueLists(all) if all[0].kind == ChangeKind::Remove);
+        assert_eq!(scenario.world.live_plan().steps.iter().any(|step| removes(&step.action)), is_removed);
+    }
+}
+
+#[test]
+fn a_paused_cluster_starts_no_move_but_opens_the_queues_of_one_that_is_settling() {
+    let mut scenario = Scenario::with_list();
+    let mut paused = serde_json::json!(scenario.world.manifest.cluster());
+    paused["spec"]["paused"] = true.into();
+    scenario.world.manifest = manifest::read(&paused).unwrap();
+
+    for (phase, steps) in [(layout::Phase::Stable, 0), (layout::Phase::Settling { since: Some(0) }, 1)] {
+        for broker in scenario.cluster.brokers.values_mut() {
+            broker.topic.write_queues = 8;
+            broker.topic.state.as_mut().unwrap().phase = phase.clone();
+        }
+        scenario.world.ordered_topics = scenario.cluster.observed();
+        assert_eq!(scenario.world.live_plan().steps.len(), steps, "{phase:?}");
+    }
+}
+
+#[test]
+fn a_spread_that_is_requested_during_a_scale_out_includes_the_new_group() {
+    let mut scenario = Scenario::with_list();
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.cluster.brokers.values_mut().for_each(|broker| broker.topic.spread = Some("1".to_owned()));
+    scenario.edit("groups: 3");
+    assert_eq!(scenario.list(), "g0:3+g2:1;g1:3+g2:1");
+}
+
+#[test]
+fn old_brokers_do_not_restart_before_their_topic_has_its_list() {
+    let mut scenario = Scenario::new();
+    scenario.cluster.can_move_keys = false;
+    scenario.accepts_changes = false;
+    let restarts =
+        |scenario: &Scenario| scenario.world.history.iter().filter(|step| step.starts_with("Evict")).count();
+
+    scenario.edit("groups: 2, config: { maxMessageSize: 8MiB }");
+    assert_eq!((restarts(&scenario), scenario.permission(0), scenario.permission(1)), (0, "6", "6"));
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert_eq!(restarts(&scenario), 2);
+}

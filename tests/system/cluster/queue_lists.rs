@@ -1,0 +1,179 @@
+//! Tests how `gantry up` scales a cluster with ordered and placed topics, at the level of routes and single sends.
+
+use protocol::bodies::route::TopicRouteData;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use testkit::wait::until;
+use tests::cluster::Cluster;
+use tests::connection::Connection;
+use tests::consumer::commit;
+use tests::ledger::{pull, send};
+
+use super::messages::ClusterCli;
+
+const TOPIC: &str = "orders";
+
+fn cluster(groups: u32) -> String {
+    format!(
+        "apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata: {{ name: mq }}
+spec:
+  nameServers: {{ replicas: 2 }}
+  brokers:
+    groups: {groups}
+    replicasPerGroup: 1
+    scaleOut: {{ readOnlyTime: 0s }}
+"
+    )
+}
+
+fn with_topic(groups: u32, fields: &str) -> String {
+    format!(
+        "{}---
+apiVersion: gantry.rs/v1alpha1
+kind: RocketMQTopic
+metadata: {{ name: {TOPIC} }}
+spec: {{ clusterRef: {{ name: mq }}, readQueues: 4, writeQueues: 4, {fields} }}
+",
+        cluster(groups)
+    )
+}
+
+fn route(cluster: &Cluster) -> TopicRouteData {
+    let mut names = Connection::connect(&cluster.name_server(0)).unwrap();
+    let response =
+        names.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"").unwrap();
+    TopicRouteData::decode(&response.body).unwrap_or_default()
+}
+
+fn list(cluster: &Cluster) -> String {
+    route(cluster).order_topic_conf.unwrap_or_default().replace("mq-broker-", "g")
+}
+
+fn until_listed(cluster: &Cluster, expected: &str) {
+    until(&format!("the list {expected:?}"), || list(cluster) == expected);
+}
+
+fn until_printed(cluster: &Cluster, text: &str) {
+    until(text, || cluster.printed().iter().any(|line| line.contains(text)));
+}
+
+fn master(cluster: &Cluster, group: u32) -> Connection {
+    Connection::connect(&cluster.broker(group)).unwrap()
+}
+
+fn send_to(cluster: &Cluster, group: u32, queue: i32) -> ResponseCode {
+    send(&mut master(cluster, group), TOPIC, queue, 0, 100).unwrap().code
+}
+
+#[test]
+fn keys_stay_in_a_scale_out_and_are_spread_only_when_their_queues_are_consumed() {
+    let mut cluster = Cluster::from_manifest(&with_topic(1, "ordered: true"));
+    until_listed(&cluster, "g0:4");
+    for queue in [0, 3] {
+        assert_eq!(send_to(&cluster, 0, queue), ResponseCode::SUCCESS);
+    }
+    commit(&mut master(&cluster, 0), "billing", TOPIC, 3, 0).unwrap();
+
+    cluster.edit(&with_topic(2, "ordered: true"));
+    until_printed(&cluster, "ordered topics keep their queues until you run gantry topic spread: orders");
+    until_printed(&cluster, "broker group 1: accepts messages");
+    assert_eq!(list(&cluster), "g0:4");
+
+    cluster.edit(&with_topic(2, "ordered: true, placement: { spread: true }"));
+    until_printed(&cluster, "consumer group billing has unread messages and no consumers");
+    assert_eq!(
+        [send_to(&cluster, 0, 3), send_to(&cluster, 1, 0)],
+        [ResponseCode::SUCCESS, ResponseCode::NO_PERMISSION]
+    );
+
+    // Queue 0 keeps its keys, so its unread message does not matter.
+    commit(&mut master(&cluster, 0), "billing", TOPIC, 3, 2).unwrap();
+    until_listed(&cluster, "g0:2;g1:2");
+
+    assert!(cluster.stop());
+    cluster.restart();
+    assert_eq!(list(&cluster), "g0:2;g1:2");
+    let open = |group| [0, 1, 2, 3].map(|queue| send_to(&cluster, group, queue) == ResponseCode::SUCCESS);
+    assert_eq!([open(0), open(1)], [[true, true, false, false]; 2]);
+
+    cluster.edit(&with_topic(2, "ordered: false"));
+    until_listed(&cluster, "");
+    assert_eq!(send_to(&cluster, 0, 3), ResponseCode::SUCCESS);
+}
+
+#[test]
+fn a_placed_topic_gets_no_write_queues_elsewhere_and_holds_back_a_scale_in() {
+    let placed = |groups, on| with_topic(groups, &format!("placement: {{ type: Groups, groups: [{on}] }}"));
+    let mut cluster = Cluster::from_manifest(&placed(2, 1));
+
+    // The new broker group stays read-only, so the topic's resource cannot correct what it has copied.
+    cluster.edit(&placed(3, 1).replace("readOnlyTime: 0s", "readOnlyTime: 10m"));
+    let on_new = until("the new broker group", || {
+        route(&cluster).queue_datas.into_iter().find(|at| at.broker_name == "mq-broker-2")
+    });
+    assert_eq!((on_new.read_queue_nums, on_new.write_queue_nums), (4, 0));
+
+    cluster.edit(&placed(1, 1));
+    until_printed(&cluster, "the placement of topic orders names no other active broker group");
+    assert_eq!(send_to(&cluster, 1, 0), ResponseCode::SUCCESS);
+    assert!(route(&cluster).queue_datas.iter().all(|at| at.broker_name != "mq-broker-0"));
+
+    cluster.edit(&placed(1, 0));
+    until("the drain", || {
+        route(&cluster).queue_datas.iter().any(|at| at.broker_name == "mq-broker-1" && at.perm == 4)
+    });
+}
+
+#[test]
+fn a_topic_with_one_queue_has_one_queue_after_its_broker_group_has_left() {
+    let mut cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
+    let fields =
+        [("topic", TOPIC), ("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6"), ("order", "true")];
+    let created =
+        master(&cli.0, 1).call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"").unwrap();
+    assert_eq!(created.code, ResponseCode::SUCCESS, "{}", created.remark);
+    until_printed(&cli.0, "topic orders: its queue list is fixed as mq-broker-1:1");
+    assert_eq!(send_to(&cli.0, 0, 0), ResponseCode::NO_PERMISSION, "a producer cannot create it elsewhere");
+    assert_eq!(send_to(&cli.0, 1, 0), ResponseCode::SUCCESS);
+
+    cli.0.edit(&cluster(1));
+    until_printed(&cli.0, "no consumer group has read its messages");
+    let (_, explained, errors) = cli.run("explain");
+    assert!(explained.contains("topic orders: its keys have not moved yet"), "{explained}{errors}");
+
+    commit(&mut master(&cli.0, 1), "billing", TOPIC, 0, 1).unwrap();
+    until_listed(&cli.0, "g0:1");
+    assert_eq!(
+        [send_to(&cli.0, 0, 0), send_to(&cli.0, 1, 0)],
+        [ResponseCode::SUCCESS, ResponseCode::NO_PERMISSION]
+    );
+    assert_eq!(pull(&mut master(&cli.0, 0), "billing", TOPIC, 0, 0, 0).unwrap().code, ResponseCode::SUCCESS);
+}
+
+#[test]
+fn a_pause_ends_suspended_pulls_and_expires_without_the_operator() {
+    let cluster = Cluster::from_manifest(&with_topic(1, "messageType: FIFO"));
+    until_listed(&cluster, "g0:4");
+    let pause = |duration_ms: u64| {
+        let body =
+            serde_json::json!({ "topic": TOPIC, "firstQueue": 2, "durationMs": duration_ms }).to_string();
+        master(&cluster, 0).call(RequestCode::PAUSE_QUEUES, &Fields(&[]), body.as_bytes()).unwrap().code
+    };
+    assert_eq!(send_to(&cluster, 0, 2), ResponseCode::SUCCESS);
+
+    let mut consumer = master(&cluster, 0);
+    let suspended =
+        std::thread::spawn(move || pull(&mut consumer, "billing", TOPIC, 2, 1, 600_000).unwrap().code);
+    until("the pull to end", || pause(30_000) == ResponseCode::SUCCESS && suspended.is_finished());
+    assert_eq!(suspended.join().unwrap(), ResponseCode::PULL_NOT_FOUND);
+    assert_eq!(
+        [send_to(&cluster, 0, 1), send_to(&cluster, 0, 2)],
+        [ResponseCode::SUCCESS, ResponseCode::NO_PERMISSION]
+    );
+
+    assert_eq!([pause(30_001), pause(100)], [ResponseCode::INVALID_PARAMETER, ResponseCode::SUCCESS]);
+    until("the pause to end", || send_to(&cluster, 0, 2) == ResponseCode::SUCCESS);
+}
