@@ -45,6 +45,7 @@ use crate::settings::config::Config;
 use crate::settings::live::{Change, ChangeError, LiveSettings};
 use crate::tables::catalog::Catalog;
 use crate::tables::clients::Clients;
+use crate::tables::fence::Fence;
 use crate::tables::inquiries::Inquiries;
 use crate::tables::locks::QueueLocks;
 use crate::tables::persist::LoadError;
@@ -53,7 +54,6 @@ use crate::tables::users::Users;
 use crate::timer::Timers;
 use crate::transactions::TransactionContext;
 use crate::transactions::resolve::Transactions;
-use crate::writes::fence::Fence;
 use crate::writes::topic_cache::WritableQueues;
 
 /// State shared by all connections and background tasks of a broker.

@@ -2,13 +2,15 @@
 //!
 //! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`users`]; [`limits`] bounds
 //!   the first four
-//! - In memory only: [`clients`], [`inquiries`], [`locks`], [`requesters`], and pending offset [`resets`]
+//! - In memory only: [`clients`], [`inquiries`], [`locks`], [`requesters`], pending offset [`resets`], and the pauses of
+//!   the [`fence`]
 //!
 //! [`catalog`] changes them. [`usage`], [`budget`] and [`share`] count what each [`tenant`] holds of a limit.
 
 pub mod budget;
 pub mod catalog;
 pub mod clients;
+pub mod fence;
 pub mod groups;
 pub mod inquiries;
 pub mod limits;

@@ -1,7 +1,7 @@
 //! The write path.
 //!
 //! - [`append`]: the single entry point for appends to the log; [`topic_cache`]: caches the queues that sends may write
-//!   to; [`fence`]: closes the queues that the keys of an ordered topic leave
+//!   to
 //! - [`acks`]: acknowledgement conditions; `progress`: the watermarks they are checked against; [`pending_acks`]:
 //!   responses that await them
 //!
@@ -10,7 +10,6 @@
 pub mod acks;
 pub mod append;
 pub mod copy;
-pub mod fence;
 pub mod pending_acks;
 pub(crate) mod progress;
 pub mod topic_cache;

@@ -27,9 +27,9 @@ use crate::connection::tenant;
 use crate::connection::throttle::{self, Throttle};
 use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
 use crate::handlers::{auto_create, clients, send_reply};
+use crate::tables::fence::FenceEpoch;
 use crate::tables::tenant::Tenant;
 use crate::writes::append::{self, Appended};
-use crate::writes::fence::FenceEpoch;
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;
@@ -566,8 +566,11 @@ mod tests {
             ..SetQueueLayout::default()
         };
         let pause = |duration_ms| {
-            queue_layouts::pause(&broker, &PauseQueues { topic: "T".to_owned(), first_queue: 0, duration_ms })
-                .unwrap()
+            queue_layouts::pause(
+                &broker,
+                &PauseQueues { topic: "T".to_owned(), duration_ms, ..PauseQueues::default() },
+            )
+            .unwrap()
         };
         let seal = |consumed| {
             let request = SetQueueLayout {

@@ -28,11 +28,11 @@ use crate::pop::priority;
 use crate::role::Role;
 use crate::schedule::pending;
 use crate::settings::live::FlushMode;
+use crate::tables::fence;
 use crate::tables::tenant::Tenant;
 use crate::tables::topics::MAX_QUEUES;
 use crate::timer;
 use crate::transactions::half;
-use crate::writes::fence;
 use crate::writes::topic_cache::Recent;
 
 /// Maximum messages per batch. The response lists their ids in a header of at most 1 MiB.

@@ -196,8 +196,11 @@ impl Router for Topics<'_> {
         match topic_of(name).filter(|topic| topic != DEFAULT_TOPIC).and_then(|topic| self.find(&topic)) {
             // This broker group only stores the topic's queue list. The gateway sends a copy to the listed queues.
             Some(topic)
-                if topic.write_queue_nums == 0
-                    && topic.attributes.keys().any(|key| layout::is_state_attribute(key)) =>
+                if layout::only_stores_list(
+                    &topic.attributes,
+                    topic.read_queue_nums,
+                    topic.write_queue_nums,
+                ) =>
             {
                 self.default_queue(name)
             }

@@ -84,6 +84,9 @@ spec:
                 - Lite
                 - Mixed
                 type: string
+              ordered:
+                description: "Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default: unchanged, and `true` for a new topic of type `FIFO` or `Lite`."
+                type: boolean
               permission:
                 default: ReadWrite
                 description: The operations that clients may perform.
@@ -108,6 +111,11 @@ spec:
                       type: integer
                     maxItems: 64
                     type: array
+                  spread:
+                    description: >-
+                      Moves a share of an ordered topic's keys to every new broker group. Other
+                      topics use new broker groups anyway.
+                    type: boolean
                   type:
                     default: All
                     description: Every broker group, or those in `groups`.

@@ -19,8 +19,9 @@ pub struct Run {
 
 /// A list of queues that is never empty. A key's position depends only on its length. Positions may share a queue.
 ///
-/// A *segment* is the positions that one broker group had when the list was made. The Go client orders broker groups
-/// differently from the others. No run spans two segments, so the same runs describe its list too.
+/// A *segment* is the positions that one broker group had when the list was made. No run spans two segments, so no
+/// broker group needs more queues than the topic declares, and the list stays valid for a client that orders the broker
+/// groups differently.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct QueueList {
     pub(crate) segments: Vec<Vec<Run>>,
@@ -184,7 +185,7 @@ mod tests {
             // Half of the keys of each queue would leave.
             ("a:4;a:4", "a:4;b:4", 0),
             ("a:4", "a:8", 0),
-            // The Go client has the segments in reverse order, so the keys of `a` would move.
+            // For a client with the segments in reverse order, the keys of `a` would move.
             ("a:4;b:4", "a:8", 0),
         ];
         for (old, new, kept) in cases {

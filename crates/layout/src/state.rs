@@ -71,6 +71,13 @@ pub fn is_state_attribute(key: &str) -> bool {
     [CURRENT, GROUP, PHASE, NEXT].contains(&key)
 }
 
+/// Returns whether a broker group has a topic only to store its queue list, now or formerly, and has never had its messages.
+pub fn only_stores_list(attributes: &Attributes, read_queues: i32, write_queues: i32) -> bool {
+    let awaits_keys = |state: LayoutState| state.listed_queues() == 0 && state.needed_queues() > 0;
+    write_queues == 0
+        && (read_queues == 0 || LayoutState::read(attributes).unwrap_or_default().is_some_and(awaits_keys))
+}
+
 impl LayoutState {
     /// Reads the state from a topic's attributes. Returns `None` if the topic has no list.
     pub fn read(attributes: &Attributes) -> Result<Option<LayoutState>, ParseError> {

@@ -343,6 +343,16 @@ spec:
                         - Sync
                         type: string
                     type: object
+                  groupIndexes:
+                    description: "The indexes of the broker groups, each 0 to 999, as many as `groups`; not with `remove`. A broker group that is not listed is drained and removed. A new index must be higher than all that the cluster has had. Default: the operator numbers them, from 0. Staged."
+                    items:
+                      format: int32
+                      maximum: 999
+                      minimum: 0
+                      type: integer
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   groupNameTemplate:
                     default: "{cluster}-broker-{group}"
                     description: "The `brokerName` of a broker group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for index 0, `aa` for index 26). Default: `{cluster}-broker-{group}`. Fixed."
@@ -762,6 +772,12 @@ spec:
                 - storage
                 type: object
                 x-kubernetes-validations:
+                - fieldPath: .groups
+                  message: must be the number of entries in groupIndexes; to scale, change both
+                  rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || self.groupIndexes.size() == self.groups"
+                - fieldPath: .remove
+                  message: not with groupIndexes, which names the broker groups that stay; remove it
+                  rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
                 - fieldPath: .replication.mode
                   message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
                   rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
@@ -1946,7 +1962,7 @@ spec:
                 type: object
               paused:
                 default: false
-                description: "While true, the operator changes nothing in the cluster and its pods keep running. Deleting the cluster still works. Default: false. Operator."
+                description: "While true, the operator changes nothing in the cluster, except that it reopens a Service that it closed for a lost master, and finishes a move of keys that has closed queues. The pods keep running, and deleting the cluster still works. Default: false. Operator."
                 type: boolean
               podDisruptionBudget:
                 default: {}
@@ -2681,7 +2697,7 @@ spec:
                           properties:
                             phase:
                               default: ""
-                              description: "`Requested`, `WriteDisabled`, `Draining`, `Removing` or `Done`."
+                              description: "`MovingKeys`, `Requested`, `WriteDisabled`, `Draining`, `Removing` or `Done`."
                               maxLength: 1024
                               type: string
                             remainingMessages:
@@ -3294,6 +3310,101 @@ spec:
                 description: The version that pods are being updated to.
                 maxLength: 1024
                 type: string
+              topics:
+                description: >-
+                  The topics that a change of broker groups affects. Each list has at most 64
+                  entries.
+                properties:
+                  moves:
+                    default: []
+                    description: The topics whose keys are being moved.
+                    items:
+                      description: The progress of a move of keys.
+                      properties:
+                        message:
+                          default: ""
+                          description: What the move does or waits for.
+                          maxLength: 1024
+                          type: string
+                        phase:
+                          default: ""
+                          description: "`Preparing`, `WaitingForConsumers`, `Moving`, `Settling` or `Delayed`."
+                          maxLength: 1024
+                          type: string
+                        topic:
+                          default: ""
+                          description: The name of the topic.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  omitted:
+                    default: 0
+                    description: The number of entries that did not fit in `ordered`, `placed` and `withoutList`.
+                    format: int32
+                    type: integer
+                  ordered:
+                    default: []
+                    description: The topics with a fixed queue list.
+                    items:
+                      description: A topic and its broker groups.
+                      properties:
+                        groups:
+                          default: []
+                          description: The indexes of the broker groups that its queue list or placement names.
+                          items:
+                            format: int32
+                            type: integer
+                          maxItems: 64
+                          type: array
+                        spread:
+                          description: Whether the keys of an ordered topic are spread over every new broker group.
+                          type: boolean
+                        topic:
+                          default: ""
+                          description: The name of the topic.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  placed:
+                    default: []
+                    description: The topics whose placement names broker groups.
+                    items:
+                      description: A topic and its broker groups.
+                      properties:
+                        groups:
+                          default: []
+                          description: The indexes of the broker groups that its queue list or placement names.
+                          items:
+                            format: int32
+                            type: integer
+                          maxItems: 64
+                          type: array
+                        spread:
+                          description: Whether the keys of an ordered topic are spread over every new broker group.
+                          type: boolean
+                        topic:
+                          default: ""
+                          description: The name of the topic.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  withoutList:
+                    default: []
+                    description: >-
+                      The topics that are ordered or have orderly consumers, but have no fixed queue
+                      list. Scaling can reorder them.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
               version:
                 description: The version that all pods run.
                 maxLength: 1024

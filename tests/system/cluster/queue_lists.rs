@@ -24,6 +24,7 @@ spec:
   brokers:
     groups: {groups}
     replicasPerGroup: 1
+    storage: {{ size: 1Gi }}
     scaleOut: {{ readOnlyTime: 0s }}
 "
     )

@@ -25,7 +25,7 @@ use tests::{ledger, pending_messages, replies, requests};
 const PASSWORD_MARKER: &str = "s3cr3t";
 const DENIED: ResponseCode = ResponseCode::NO_PERMISSION;
 /// Request codes that name servers serve without authentication.
-const PUBLIC: [i32; 11] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901];
+const PUBLIC: [i32; 12] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901, 19073];
 /// File name prefixes for the name server, the controllers and the brokers.
 const ROLES: [&str; 3] = ["names", "controllers", "brokers"];
 

@@ -2,7 +2,7 @@
 //! (19071) and PAUSE_QUEUES (19072). See docs/internals/queue-lists.md.
 
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use layout::{LayoutState, declared, is_state_attribute};
 use protocol::bodies::queue_layout::{OrderedTopics, PauseQueues, SetQueueLayout, TopicNames};
@@ -14,9 +14,9 @@ use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
 use crate::metadata::Change;
+use crate::tables::fence::{self, QueueEnds};
 use crate::tables::limits;
 use crate::tables::topics::with_queue_list;
-use crate::writes::fence::{self, MAX_PAUSE, QueueEnds};
 
 /// Returns whether [`list`] may return anything. Never blocks on I/O.
 pub fn has_ordered_topics(broker: &Broker) -> bool {
@@ -42,17 +42,12 @@ pub fn list(broker: &Broker, also: &TopicNames) -> OrderedTopics {
 
 /// Pauses sends to some queues, and makes their consumers commit.
 pub fn pause(broker: &Broker, request: &PauseQueues) -> Result<(), ResponseError> {
-    let PauseQueues { topic, first_queue, duration_ms } = request;
-    let duration = Duration::from_millis(*duration_ms);
-    if duration > MAX_PAUSE {
-        let limit = MAX_PAUSE.as_millis();
-        return Err(ResponseError::invalid(format!("durationMs {duration_ms} is more than {limit}")));
-    }
+    let PauseQueues { topic, first_queue, .. } = request;
     if fence::read_state(&*topics::find(broker, topic)?)?.is_none() {
         return Err(ResponseError::invalid(format!("topic {topic} has no queue list")));
     }
 
-    broker.fence.pause(broker, topic, *first_queue, duration);
+    broker.fence.pause(broker, request)?;
 
     // Push consumers commit with each pull, and otherwise only every 5 seconds.
     for queue in broker.store.queues_of(topic).iter().filter(|queue| queue.id >= *first_queue) {

@@ -84,6 +84,13 @@ pub async fn run(
         warnings.extend(owners::warning(target, owners::Kind::Topic, topic).await);
     }
     arguments.confirm.ask_if_any(&format!("Change topic {topic}"), &warnings).await?;
+    // An existing topic gets its list first, so that a change of its queues moves the keys safely.
+    let existing = Vec::from_iter(preview.on.iter().filter_map(|on| on.before.as_ref()));
+    let accepts_list = existing.iter().all(|config| declared::ordered(&config.attributes) != Some(false));
+    if !list_groups.is_empty() && !existing.is_empty() && accepts_list {
+        queue_list::ensure(routes, &list_groups, topic).await?;
+    }
+
     // This plans again, because queues may have received messages while the user decided.
     let put = admin.put_topic(&update, &scope(routes)).await?;
     wait_until_known(routes, topic).await.with_context(|| format!("topic {topic} is on its brokers"))?;

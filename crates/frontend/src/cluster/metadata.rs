@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use layout::LayoutState;
 use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -11,10 +13,13 @@ use protocol::json::JsonBody;
 use protocol::requests::{Fields, NoFields, REGISTRATION_PENDING};
 use tokio::time::Instant;
 
-use super::server::{Request, numeric_field};
+use super::server::{Failure, Request, numeric_field};
 pub use super::topic::{FixedList, Topic, is_readable, only_stores_list};
 use super::{CALL_TIMEOUT, Cluster, first_success};
 use crate::error::{Code, ResponseError, Result};
+
+/// Brokers reject an outdated queue list for at least 30 s. After that, its queues can be open for other keys.
+const MAX_LIST_AGE: Duration = Duration::from_secs(15);
 
 /// The settings of a master, by key.
 pub struct BrokerSettings(HashMap<String, String>);
@@ -76,6 +81,7 @@ impl Cluster {
     }
 
     async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic> {
+        let requested_at = Instant::now();
         let fields = Fields(&[("topic", &name)]);
         let result =
             self.query_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
@@ -102,7 +108,45 @@ impl Cluster {
             Ok(config) => config,
             Err(error) => old.as_ref().ok_or(error)?.config.clone(),
         };
-        Ok(Topic::of_route(&route, config, old.as_deref()))
+        let topic = Topic::of_route(&route, config, old.as_deref());
+        *topic.confirmed_at.lock() = Some(requested_at);
+        Ok(topic)
+    }
+
+    /// Checks an old queue list with the master that a send goes to. The cache returns a route of any age while the name
+    /// servers are slow or down.
+    pub(crate) async fn confirm_list(
+        &self,
+        name: &str,
+        topic: &Topic,
+        broker: &str,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let Some(revision) = topic.list.as_ref().and_then(|list| list.revision.as_deref()) else {
+            return Ok(());
+        };
+        let now = Instant::now();
+        if topic.confirmed_at.lock().is_some_and(|at| now < at + MAX_LIST_AGE) {
+            return Ok(());
+        }
+
+        let fields = Fields(&[("topic", name)]);
+        let response =
+            Box::pin(self.attempt(broker, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields), deadline))
+                .await;
+        let config = response.ok().and_then(|response| TopicConfig::decode(&response.body).ok());
+        let is_current =
+            |state: LayoutState| !state.is_sealed() && Some(state.current.revision) <= revision.parse().ok();
+        if !config.is_some_and(|config| {
+            LayoutState::read(&config.attributes).is_ok_and(|state| state.is_none_or(is_current))
+        }) {
+            return Err(Failure::Unavailable(format!(
+                "{broker} has not confirmed the queue list of topic {name}"
+            )));
+        }
+
+        *topic.confirmed_at.lock() = Some(now);
+        Ok(())
     }
 
     /// Returns whether a known master has failed recently or is missing from the name servers' list.

@@ -4,9 +4,11 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use layout::{LayoutState, QueueList};
+use parking_lot::Mutex;
 use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::properties::java_hash;
+use tokio::time::Instant;
 
 pub struct Topic {
     /// Broker groups sorted by name, including those without a master.
@@ -21,6 +23,8 @@ pub struct Topic {
     writable_groups: Vec<String>,
     /// Index in `writable_groups` and queue id of each writable queue, or of each position of the list.
     writable: Vec<(usize, i32)>,
+    /// When a name server or a master last had no newer list.
+    pub(super) confirmed_at: Mutex<Option<Instant>>,
     sends: AtomicUsize,
     receives: AtomicUsize,
 }
@@ -83,6 +87,7 @@ impl Topic {
             config: TopicConfig::default(),
             writable_groups,
             writable,
+            confirmed_at: Mutex::default(),
             sends: cursor.into(),
             receives: cursor.into(),
         }
@@ -200,7 +205,7 @@ fn original_list(served: &QueueList, stored: &QueueList) -> Option<QueueList> {
 
 /// Returns whether a broker group has a topic only because every group stores its queue list.
 pub fn only_stores_list(config: &TopicConfig) -> bool {
-    config.write_queue_nums == 0 && config.attributes.keys().any(|key| layout::is_state_attribute(key))
+    layout::only_stores_list(&config.attributes, config.read_queue_nums, config.write_queue_nums)
 }
 
 pub fn is_readable(broker: &QueueData) -> bool {

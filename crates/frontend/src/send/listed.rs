@@ -73,7 +73,11 @@ async fn try_queues(
 
     while let Some((broker, id)) = next {
         let mut first_closed = 0;
-        match attempt(cluster, (broker, id), revision.as_slice(), batch, deadline).await {
+        let result = match cluster.confirm_list(batch.topic, topic, broker, deadline).await {
+            Ok(()) => attempt(cluster, (broker, id), revision.as_slice(), batch, deadline).await,
+            Err(failure) => Err(failure),
+        };
+        match result {
             Ok(response) if response.code == ResponseCode::SUCCESS => {
                 return Ok((broker.to_owned(), response));
             }

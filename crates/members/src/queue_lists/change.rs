@@ -13,14 +13,12 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
 use tokio::time::{Instant, sleep};
 
-use super::readers::{self, ClosingQueues, Pause, Source};
+use super::readers::{self, ClosingQueues, Pause, PauseStep, Source};
 use crate::Groups;
 use crate::drain::{MAX_CONCURRENT_REQUESTS, QueryError, try_join_limited};
 
 /// How long producers pause at most for consumers that seemed nearly current.
 const MAX_PAUSE: Duration = Duration::from_secs(10);
-/// How long a master keeps a pause without another request, as when the operator has stopped.
-const PAUSE_LEASE: Duration = Duration::from_secs(4);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a tool may take to create a topic on the next master.
@@ -88,8 +86,9 @@ fn pauses_of(sources: &[Source], is_wanted: impl Fn(&String) -> bool) -> Vec<Pau
     pauses
 }
 
-async fn set_all(pauses: &[Pause], duration: Duration) -> Result<(), QueryError> {
-    try_join_limited(pauses.iter().map(|pause| pause.set(duration))).await.map(drop)
+/// Sends every request, also if one fails: a master ends its pause with the seal, while others still need theirs.
+async fn request_all(pauses: &[Pause], step: PauseStep) -> Result<(), QueryError> {
+    join_all(pauses.iter().map(|pause| pause.request(step))).await.into_iter().collect()
 }
 
 /// Keeps the queues paused while `work` runs. If a renewal fails, the master refuses the seal.
@@ -97,7 +96,7 @@ async fn while_paused<T>(pauses: &[Pause], work: impl Future<Output = T>) -> T {
     let renew = async {
         loop {
             sleep(RENEWAL_INTERVAL).await;
-            let _ = set_all(pauses, PAUSE_LEASE).await;
+            let _ = request_all(pauses, PauseStep::Renew).await;
         }
     };
     tokio::select! {
@@ -130,10 +129,12 @@ impl Masters {
         let deadline = Instant::now() + MAX_PAUSE;
         let mut failures = Failures::new();
         let mut pending = Vec::from_iter(changes);
+        let mut step = PauseStep::Start;
 
         while !pending.is_empty() {
             let pauses = pauses_of(sources, |_| true);
-            set_all(&pauses, PAUSE_LEASE).await?;
+            request_all(&pauses, step).await?;
+            step = PauseStep::Renew;
             let backlogs =
                 while_paused(&pauses, try_join_limited(sources.iter_mut().map(Source::backlogs))).await?;
 
@@ -171,7 +172,7 @@ impl Masters {
             let is_pending = |topic: &String| pending.iter().any(|change| change.topic == *topic);
             let ended = pauses_of(sources, |topic| !is_pending(topic));
             sources.iter_mut().for_each(|source| source.queues.retain(|topic, _| is_pending(topic)));
-            let _ = set_all(&ended, Duration::ZERO).await;
+            let _ = request_all(&ended, PauseStep::End).await;
             if !pending.is_empty() {
                 sleep(POLL_INTERVAL).await;
             }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::Duration;
 
 use client::transactions::{self, Open};
 use client::{Client, Connections, broker, now_ms, queue_layouts, replica, survey};
@@ -16,6 +15,8 @@ use crate::Groups;
 use crate::drain::remaining::{Bounds, Reader, Snapshot, Topic};
 use crate::drain::{self, QueryError, broadcasts, mqtt, try_join_limited};
 
+/// How long a master keeps a pause without another request, as when the operator has stopped.
+const PAUSE_LEASE_MS: u64 = 4_000;
 /// A reader is nearly current if it has consumed all older messages. Clients commit every 5 seconds.
 const MAX_LAG_MS: i64 = 7_000;
 /// The lag of lite topics is only known as a number of messages.
@@ -135,11 +136,23 @@ pub(crate) struct Pause {
     first_queue: u32,
 }
 
+/// A request about a pause. Each also makes the consumers commit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PauseStep {
+    Start,
+    /// Fails after a gap, in which a transaction may have begun.
+    Renew,
+    End,
+}
+
 impl Pause {
-    /// Rejects sends for `duration` from now, and makes the consumers commit.
-    pub(crate) async fn set(&self, duration: Duration) -> Result<(), QueryError> {
-        let duration_ms = duration.as_millis() as u64;
-        let request = PauseQueues { topic: self.topic.clone(), first_queue: self.first_queue, duration_ms };
+    pub(crate) async fn request(&self, step: PauseStep) -> Result<(), QueryError> {
+        let request = PauseQueues {
+            topic: self.topic.clone(),
+            first_queue: self.first_queue,
+            duration_ms: if step == PauseStep::End { 0 } else { PAUSE_LEASE_MS },
+            is_renewal: step == PauseStep::Renew,
+        };
         Ok(queue_layouts::pause(&self.client, &request).await?)
     }
 }
@@ -227,7 +240,7 @@ impl Source {
         }
 
         // A consumer with a filter passes other messages only when its pull returns.
-        self.pause_of(name).set(Duration::ZERO).await?;
+        self.pause_of(name).request(PauseStep::End).await?;
         let limit_ms = now_ms() - MAX_LAG_MS;
         for (id, bounds) in topic.queues.iter_mut().filter(|(_, bounds)| bounds.min < bounds.max) {
             let queue = broker::Queue { topic: name, id: *id };

@@ -61,12 +61,14 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         let untyped = spec.message_type == MessageType::Normal
             && observed.is_some_and(|observed| observed.message_type.is_none());
         let listed_queues = observed.and_then(|topic| topic.listed_queues);
+        // A broker group that only stores the queue list needs no queues.
+        let read_queues = if !placed && observed.map(queues) == Some(0) { 0 } else { spec.read_queues };
         let desired = Topic {
             listed_queues,
             read_queues: observed
                 .filter(|_| !shrinks)
                 .map_or(0, queues)
-                .max(spec.read_queues)
+                .max(read_queues)
                 .max(listed_queues.unwrap_or(0)),
             write_queues: if placed { spec.write_queues } else { 0 },
             readable: spec.permission != Permission::Write,

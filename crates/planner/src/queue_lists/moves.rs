@@ -80,8 +80,11 @@ fn fix(topic: &Topic) -> Result<Option<ListChange>, Wait> {
     }
 
     // The other broker groups get the topic without queues. They keep its route while the listed ones are down, when a
-    // new producer would otherwise create the topic elsewhere.
-    let hosts = topic.hosts.iter().filter(|host| host.copy.is_some() || host.group.has_producers);
+    // new producer would otherwise create the topic elsewhere. An old master would reject MQTT messages for such a topic.
+    let hosts = topic
+        .hosts
+        .iter()
+        .filter(|host| host.copy.is_some() || (host.group.has_producers && host.can_move_keys));
     let mut writes = Vec::from_iter(hosts.map(|host| host.write(&first, Phase::Stable)));
     writes.sort_by_key(|write| write.creates);
 

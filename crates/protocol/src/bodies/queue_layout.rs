@@ -54,7 +54,7 @@ pub struct ServedLayouts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SetQueueLayout {
-    /// To seal queues: their ends, up to which all consumers have read. They must be paused and have no later message.
+    /// To seal queues: their ends, up to which all consumers have read. They must be paused and have no later send.
     pub consumed_ends: BTreeMap<i32, i64>,
     /// The settings with which a missing topic is created. Without them, it is an error.
     pub create: Option<TopicConfig>,
@@ -73,5 +73,7 @@ pub struct PauseQueues {
     pub duration_ms: u64,
     /// The request applies to this queue and all later ones.
     pub first_queue: u32,
+    /// Whether the request fails unless these queues are still paused.
+    pub is_renewal: bool,
     pub topic: String,
 }

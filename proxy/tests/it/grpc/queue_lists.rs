@@ -63,6 +63,24 @@ async fn a_paused_key_waits_and_follows_the_new_list() {
 }
 
 #[tokio::test]
+async fn an_old_list_is_not_used_if_the_master_has_a_newer_one() {
+    let mut w = start("a:1", Some(1)).await;
+    let sent = w.send(keyed);
+    w.one.expect(SEND).await.succeed(STORED, b"");
+    assert_eq!(sent.await.unwrap(), Code::Ok);
+
+    set_list(&w, "b:1;b:1", Some(2));
+    let attributes = json!({ "queue.layout": "2/b:1;b:1///", "queue.layout.group": "a" });
+    w.set_response(RequestCode::GET_TOPIC_CONFIG, json!({ "attributes": attributes }));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+
+    let sent = w.send(keyed);
+    w.two.expect(SEND).await.succeed(STORED, b"");
+    assert_eq!(sent.await.unwrap(), Code::Ok);
+    w.one.assert_no_request();
+}
+
+#[tokio::test]
 async fn a_key_of_a_missing_group_times_out_and_goes_nowhere_else() {
     let mut w = start("c:1", Some(1)).await;
     w.channel.timeout = Duration::from_millis(300);

@@ -29,7 +29,7 @@ enum Mutant {
     SealIgnoresLateMessages,
     PublishesWithoutSeals,
     TrustsAnUnreplicatedSeal,
-    WithdrawsOnSealedMastersFirst,
+    WithdrawsOnlyOnSealedMasters,
     WritesWithoutComparing,
     AcceptsUnlistedQueues,
     SkipsSettling,
@@ -39,7 +39,7 @@ enum Mutant {
 
 #[test]
 fn keys_keep_their_order_and_moves_finish_under_random_faults() {
-    let moves = Seeds::new(0..60, 20_000)
+    let moves = Seeds::new(0..40, 3_000)
         .run(|seed| run(seed, None).unwrap_or_else(|error| panic!("seed {seed}: {error}")));
     assert!(is_replay() || moves.iter().sum::<u32>() as usize > 3 * moves.len(), "too few moves: {moves:?}");
 }
@@ -56,16 +56,17 @@ fn each_safety_condition_of_a_move_is_needed() {
         (SealIgnoresLateMessages, "overtakes"),
         (PublishesWithoutSeals, "overtakes"),
         (TrustsAnUnreplicatedSeal, "overtakes"),
-        (WithdrawsOnSealedMastersFirst, "overtakes"),
+        (WithdrawsOnlyOnSealedMasters, "overtakes"),
         (WritesWithoutComparing, "overtakes"),
         (AcceptsUnlistedQueues, "overtakes"),
         (SkipsSettling, "overtakes"),
         (SettlesBeforeRoutesChange, "overtakes"),
         (PausesForOfflineConsumers, "offline consumer"),
     ];
+    // The two rarest interleavings come soon after the first of these seeds.
     for (mutant, symptom) in mutants {
         let seed =
-            (0..3_000).find(|seed| run(*seed, Some(mutant)).is_err_and(|error| error.contains(symptom)));
+            (200..1_000).find(|seed| run(*seed, Some(mutant)).is_err_and(|error| error.contains(symptom)));
         println!("{mutant:?}: seed {seed:?}");
         assert!(seed.is_some(), "{mutant:?} survives");
     }

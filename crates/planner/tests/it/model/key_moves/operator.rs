@@ -122,8 +122,14 @@ fn mutate(change: &mut ListChange, mutant: Option<Mutant>, discovery_s: u64) {
 
     match (mutant, change.kind) {
         (Some(Mutant::TrustsAnUnreplicatedSeal), _) => writes.retain(|write| write.expected != write.state),
-        (Some(Mutant::WithdrawsOnSealedMastersFirst), ChangeKind::Cancel) => {
-            writes.sort_by_key(|write| !is_sealed(&write.expected))
+        (Some(Mutant::WithdrawsOnlyOnSealedMasters), ChangeKind::Cancel)
+            if is_sealed(&writes[0].expected) =>
+        {
+            writes.retain(|write| is_sealed(&write.expected));
+            for write in writes.iter_mut() {
+                write.state =
+                    write.expected.clone().map(|sealed| LayoutState { phase: Phase::Stable, ..sealed });
+            }
         }
         (Some(Mutant::PublishesWithoutSeals), ChangeKind::Move) => {
             for seal in Vec::from_iter(writes.extract_if(.., |write| is_sealed(&write.state))) {

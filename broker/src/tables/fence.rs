@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use layout::LayoutState;
 use parking_lot::Mutex;
+use protocol::bodies::queue_layout::PauseQueues;
 use protocol::bodies::topic_config::TopicConfig;
 use store::{Queue, RoleGeneration};
 
@@ -17,7 +18,7 @@ use crate::connection::error::ResponseError;
 use crate::tables::catalog::Catalog;
 
 /// The longest pause that one request can start.
-pub const MAX_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE_MS: u64 = 30_000;
 
 /// The paused queues of a broker.
 #[derive(Default)]
@@ -64,8 +65,19 @@ impl Fence {
         Ok(Some(state.open_queues(revision).min(pause.map_or(u32::MAX, |pause| pause.first_queue))))
     }
 
-    /// Rejects sends to the queues from `first_queue` on, for `duration` from now.
-    pub fn pause(&self, catalog: &Catalog, topic: &str, first_queue: u32, duration: Duration) {
+    /// Rejects sends to the queues from `first_queue` on, for the requested time from now.
+    ///
+    /// # Errors
+    /// The time is too long, or the pause to renew has ended.
+    pub fn pause(&self, catalog: &Catalog, request: &PauseQueues) -> Result<(), ResponseError> {
+        let PauseQueues { ref topic, first_queue, duration_ms, is_renewal } = *request;
+        if duration_ms > MAX_PAUSE_MS {
+            return Err(ResponseError::invalid(format!(
+                "durationMs {duration_ms} is more than {MAX_PAUSE_MS}"
+            )));
+        }
+
+        let duration = Duration::from_millis(duration_ms);
         let now = Instant::now();
         let mut pauses = self.pauses.lock();
         pauses.retain(|_, pause| pause.is_active(now));
@@ -74,10 +86,13 @@ impl Fence {
             |pause: &Pause| pause.first_queue == first_queue && pause.role_generation == role_generation;
         if let Some(pause) = pauses.get_mut(topic).filter(|pause| pause.is_sealing || is_same(pause)) {
             pause.until = now + duration;
-            return;
+            return Ok(());
+        }
+        if is_renewal {
+            return Err(ResponseError::failed(format!("renew the pause of topic {topic}: it has ended")));
         }
         if duration.is_zero() {
-            return;
+            return Ok(());
         }
 
         // In this order, a send that sees the new epoch finds no queue in a cache, and one that has not seen it after its
@@ -90,6 +105,7 @@ impl Fence {
             Pause { first_queue, until: now + duration, is_sealing: false, role_generation, sent_ends };
         pauses.insert(topic.to_owned(), pause);
         catalog.changed.notify_one();
+        Ok(())
     }
 
     /// Runs `seal` while the queues from `first_queue` on stay paused, and ends the pause. Returns `None` if this master
