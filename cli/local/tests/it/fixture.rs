@@ -78,6 +78,7 @@ fn status(settings: &BTreeMap<String, String>, live: &BTreeMap<String, String>) 
         "configRevision": number(live, "configRevision"),
         "configHash": "",
         "permission": number(live, "brokerPermission"),
+        "hasOrderedTopics": false,
     })
 }
 

@@ -169,5 +169,6 @@ fn status(store: &SharedServer, pod: &str) -> Value {
         "brokerId": ordinal, "storeId": uid, "state": "Ok", "ready": true, "reason": "", "logBegin": 0, "logEnd": 0,
         "masterEnd": 0, "lagBytes": 0, "lagMillis": 0, "inSync": true, "configRevision": number("configRevision"),
         "configHash": "0", "permission": number("brokerPermission"), "diskUsedPercent": 12,
+        "hasOrderedTopics": false,
     })
 }
