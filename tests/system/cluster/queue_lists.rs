@@ -6,9 +6,10 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use testkit::wait::until;
 use tests::cluster::Cluster;
-use tests::connection::Connection;
+use tests::connection::{Connection, Response};
 use tests::consumer::commit;
 use tests::ledger::{pull, send};
+use tests::pending_messages::{physical, put};
 
 use super::messages::ClusterCli;
 
@@ -67,6 +68,12 @@ fn master(cluster: &Cluster, group: u32) -> Connection {
 
 fn send_to(cluster: &Cluster, group: u32, queue: i32) -> ResponseCode {
     send(&mut master(cluster, group), TOPIC, queue, 0, 100).unwrap().code
+}
+
+fn succeed(master: &mut Connection, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Response {
+    let response = master.call(code, &Fields(fields), body).unwrap();
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);
+    response
 }
 
 #[test]
@@ -152,6 +159,64 @@ fn a_topic_with_one_queue_has_one_queue_after_its_broker_group_has_left() {
         [ResponseCode::SUCCESS, ResponseCode::NO_PERMISSION]
     );
     assert_eq!(pull(&mut master(&cli.0, 0), "billing", TOPIC, 0, 0, 0).unwrap().code, ResponseCode::SUCCESS);
+}
+
+#[test]
+fn a_move_waits_for_an_open_transaction_and_then_for_its_message() {
+    let mut cluster = Cluster::from_manifest(&with_topic(2, "ordered: true"));
+    until_listed(&cluster, "g0:4;g1:4");
+    let mut leaving = master(&cluster, 1);
+    let half = put(&mut leaving, TOPIC, 0, "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}shop\u{2}UNIQ_KEY\u{1}ID\u{2}")
+        .unwrap();
+    commit(&mut leaving, "billing", TOPIC, 0, 0).unwrap();
+
+    cluster.edit(&with_topic(1, "ordered: true"));
+    until_printed(&cluster, "open transactions must be committed or rolled back");
+
+    let end = [
+        ("producerGroup", "shop"),
+        ("tranStateTableOffset", half.field("queueOffset")),
+        ("commitLogOffset", &physical(&half)),
+        ("commitOrRollback", "8"),
+    ];
+    succeed(&mut leaving, RequestCode::END_TRANSACTION, &end, b"");
+    until_printed(&cluster, "consumer group billing has unread messages");
+    assert_eq!(list(&cluster), "g0:4;g1:4");
+
+    commit(&mut leaving, "billing", TOPIC, 0, 1).unwrap();
+    until_listed(&cluster, "g0:4;g0:4");
+}
+
+#[test]
+fn a_move_waits_for_the_unread_messages_of_lite_topics() {
+    let mut cli = ClusterCli(Cluster::from_manifest(&with_topic(2, "messageType: Lite")));
+    until_listed(&cli.0, "g0:4;g1:4");
+    cli.run_ok("group create sessions --attribute lite.bind.topic=orders");
+    let mut leaving = master(&cli.0, 1);
+    assert_eq!(
+        put(&mut leaving, TOPIC, 0, "__LITE_TOPIC\u{1}chat\u{2}").unwrap().code,
+        ResponseCode::SUCCESS
+    );
+
+    // A consumer of the parent has read the message, so only the lite topic is unread.
+    commit(&mut leaving, "billing", TOPIC, 0, 1).unwrap();
+    cli.0.edit(&with_topic(1, "messageType: Lite"));
+    until_printed(&cli.0, "consumer group sessions has unread messages");
+    assert_eq!(list(&cli.0), "g0:4;g1:4");
+
+    let subscription = serde_json::json!({ "subscriptionSet": [
+        { "action": "COMPLETE_ADD", "clientId": "app", "group": "sessions", "topic": TOPIC, "liteTopicSet": ["chat"] },
+    ]});
+    succeed(&mut leaving, RequestCode::LITE_SUBSCRIPTION_CTL, &[], subscription.to_string().as_bytes());
+
+    let reader = [("clientId", "app"), ("consumerGroup", "sessions"), ("topic", TOPIC)];
+    let pop = [("maxMsgNum", "1"), ("invisibleTime", "600000"), ("pollTime", "0"), ("attemptId", "")];
+    let popped = succeed(&mut leaving, RequestCode::POP_LITE_MESSAGE, &[&reader[..], &pop].concat(), b"");
+
+    let handle = format!("0 {} 600000 999 0 mq-broker-1 0 0", popped.field("popTime"));
+    let ack = [("queueId", "0"), ("liteTopic", "chat"), ("offset", "0"), ("extraInfo", &handle)];
+    succeed(&mut leaving, RequestCode::ACK_MESSAGE, &[&reader[..], &ack].concat(), b"");
+    until_listed(&cli.0, "g0:4;g0:4");
 }
 
 #[test]
