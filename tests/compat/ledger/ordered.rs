@@ -38,7 +38,11 @@ fn order_survives_kills_during_each_step_of_scaling() {
 #[ignore = "takes minutes; make chaos runs it"]
 fn only_moving_keys_pause() {
     // A measured pause is too short by up to the time between two messages.
-    Case { interval: INTERVAL / 4, ..Case::new("pauses", spec("Controller")) }.run(scaling::without_faults);
+    Case { interval: INTERVAL / 4, ..Case::new("pauses", spec("Controller")) }.run(|run| {
+        // A consumer falls behind while its JVM starts, which must not count as a pause of the first step.
+        run.await_routes()?;
+        scaling::without_faults(run)
+    });
 }
 
 #[test]
