@@ -223,7 +223,8 @@ fn rotated<'a, T>(all: &'a [T], cursor: &AtomicUsize) -> impl Iterator<Item = &'
 
 /// Lamping and Veach's jump consistent hash.
 fn jump_hash(key: i64, buckets: usize) -> usize {
-    let (mut state, mut bucket) = (key as u64, 0);
+    let mut state = key as u64;
+    let mut bucket = 0;
     loop {
         state = state.wrapping_mul(2_862_933_555_777_941_757).wrapping_add(1);
         let next = ((bucket + 1) as f64 / (((state >> 33) + 1) as f64 / 2_147_483_648.0)) as usize;
