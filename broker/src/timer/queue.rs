@@ -84,7 +84,7 @@ impl TimerQueue {
     }
 
     fn timer(&self, entry: &Entry) -> io::Result<Timer> {
-        let Entry { queue_offset, physical, size, tags_code: code } = *entry;
+        let Entry { queue_offset, physical, size, tags_code: code, .. } = *entry;
         let mut timer = Timer { code, physical, queue_offset, size };
         // A version without timer support indexed the record by its tag hash.
         if i32::try_from(code).is_ok() {
@@ -105,6 +105,7 @@ impl TimerQueue {
             physical: t.physical,
             size: t.size,
             tags_code: t.code,
+            checksum: None,
         };
 
         bytes.clear();

@@ -30,6 +30,10 @@ pub const SYS_BORN_V6: i32 = 16;
 /// `sysFlag`: `storeHost` is IPv6.
 pub const SYS_STORE_V6: i32 = 32;
 
+/// The bits of a body's CRC-32 that a record stores.
+pub const BODY_CRC_MASK: u32 = 0x7FFF_FFFF;
+
+const BODY_CRC: usize = 8;
 const QUEUE_OFFSET: usize = 20;
 const PHYSICAL_OFFSET: usize = 28;
 const SYS_FLAG: usize = 36;
@@ -194,10 +198,43 @@ pub fn store_timestamp(prefix: &[u8]) -> Option<i64> {
     prefix.get(at..at + 8).map(|b| i64::from_be_bytes(b.try_into().unwrap_or_default()))
 }
 
+/// An encoded record, split around its body.
+pub struct RecordParts<'a> {
+    /// The fixed fields, up to the length of the body.
+    pub head: &'a [u8],
+    /// The body.
+    pub body: &'a [u8],
+    /// The topic and the properties.
+    pub trailer: &'a [u8],
+    /// The CRC that the head states for the body.
+    pub body_crc: u32,
+}
+
+/// Splits an encoded record without validating it. `None` if its body would end outside of it.
+#[inline]
+pub fn split_record(record: &[u8]) -> Option<RecordParts<'_>> {
+    if record.len() < MIN_RECORD {
+        return None;
+    }
+
+    let store_host_len = if int_at(record, SYS_FLAG) as i32 & SYS_STORE_V6 != 0 { 20 } else { 8 };
+    // The store time, the store host, the reconsume times and the offset of the half message precede the length.
+    let body_len_at = store_timestamp_at(record) + 8 + store_host_len + 4 + 8;
+    let (head, rest) = record.split_at_checked(body_len_at + 4)?;
+    let (body, trailer) = rest.split_at_checked(u32::from_be_bytes(*head.last_chunk()?) as usize)?;
+    Some(RecordParts { head, body, trailer, body_crc: int_at(record, BODY_CRC) })
+}
+
 /// Returns the CRC-32 of a body with the sign bit cleared.
 #[inline]
 pub fn body_crc(body: &[u8]) -> u32 {
-    crc32fast::hash(body) & 0x7FFF_FFFF
+    crc32(body) & BODY_CRC_MASK
+}
+
+/// Returns all 32 bits of the CRC-32 of a body.
+#[inline]
+pub fn crc32(body: &[u8]) -> u32 {
+    crc32fast::hash(body)
 }
 
 fn int_at(bytes: &[u8], at: usize) -> u32 {

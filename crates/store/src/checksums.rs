@@ -11,6 +11,8 @@
 //! An entry is written only after the bytes that it describes are durable. A mismatch is therefore damage, never a torn
 //! write, and the last entry gives the length that the file once had. A missing or invalid entry means that the block
 //! is unverified.
+//!
+//! The file of an index continues with the entries of `index/checked.rs`.
 
 use std::io;
 use std::ops::Range;
@@ -138,6 +140,19 @@ impl Checksums {
     /// Returns whether the checksums are backed by a file.
     pub fn has_file(&self) -> bool {
         self.file.is_some()
+    }
+
+    /// Returns the file, and the position after the entries for a data file that always has `len` bytes.
+    pub fn space_after(&self, len: u64) -> Option<(Arc<dyn File>, u64)> {
+        Some((self.file.clone()?, len.div_ceil(BLOCK) * ENTRY_LEN as u64))
+    }
+
+    /// Starts reading the checksums of a range of the data file from the disk.
+    pub fn prefetch(&self, range: Range<u64>) {
+        let first = range.start / BLOCK;
+        if let Some(file) = &self.file {
+            file.prefetch(first * ENTRY_LEN as u64, (range.end.div_ceil(BLOCK) - first) * ENTRY_LEN as u64);
+        }
     }
 
     /// Returns the position up to which the data file is known to have been durable.
@@ -282,7 +297,7 @@ impl Checksums {
         out.resize(begin + (end - start) as usize, 0);
         let buffer = &mut out[begin..];
         let mut unreadable = Vec::new();
-        let read = match if wait { data.read_at(buffer, start) } else { data.try_read_at(buffer, start) } {
+        let read = match data.read(buffer, start, wait) {
             Err(e) if is_bad_sector(&e) => {
                 for (number, block) in blocks.clone().zip(buffer.chunks_mut(BLOCK as usize)) {
                     unreadable.extend(data.read_at(block, number * BLOCK).is_err().then_some(number));
@@ -343,7 +358,7 @@ impl Checksums {
         if let Some(file) = self.file.as_ref().filter(|_| present > 0) {
             let buffer = entries[..present as usize].as_flattened_mut();
             let at = blocks.start * ENTRY_LEN as u64;
-            match if wait { file.read_at(buffer, at) } else { file.try_read_at(buffer, at) } {
+            match file.read(buffer, at, wait) {
                 // The scrub rewrites unreadable entries.
                 Err(e) if is_bad_sector(&e) => buffer.fill(0),
                 read => _ = read?,

@@ -14,8 +14,7 @@ pub struct StoreConfig {
     pub segment_bytes: u64,
     /// Maximum record size: the body limit (`maxMessageSize`) plus 64 KiB.
     pub max_record_bytes: usize,
-    /// Size of the cache of the log's tail (`tailCacheBytes`). The block cache for backlog reads takes another quarter
-    /// of this.
+    /// Size of the cache of the log's tail (`tailCacheBytes`).
     pub cache_bytes: usize,
     /// Flush interval when no flush is requested (`flushIntervalCommitLog`).
     pub flush_interval: Duration,

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::disk::Disk;
 use crate::disk::marker::Marker;
@@ -18,6 +18,8 @@ use crate::store::Store;
 
 /// Maximum number of tracked unconfirmed records. Beyond it, a confirmation notifies every queue that has waiters.
 const MAX_TRACKED_RECORDS: usize = 1 << 18;
+/// Capacity that is retained when all records are confirmed.
+const RETAINED_RECORDS: usize = 4096;
 
 /// The confirm offset as stored in its file. It never exceeds the flushed offset.
 pub(crate) struct PersistedConfirmOffset {
@@ -50,10 +52,13 @@ impl PersistedConfirmOffset {
 }
 
 /// Records that are written but not confirmed, in log order.
+#[derive(Default)]
 pub(crate) struct Unconfirmed {
     records: VecDeque<TrackedRecord>,
     /// Records that end at or before this offset are not tracked.
     from: u64,
+    /// Every record up to this offset is in its queue's index, and may therefore be confirmed.
+    indexed: u64,
 }
 
 struct TrackedRecord {
@@ -64,27 +69,26 @@ struct TrackedRecord {
 
 impl Unconfirmed {
     fn starting_at(end: u64) -> Unconfirmed {
-        Unconfirmed { records: VecDeque::new(), from: end }
+        Unconfirmed { records: VecDeque::new(), from: end, indexed: end }
     }
 
-    /// Tracks a record that ends at the physical offset `end`.
+    /// Tracks an indexed record that ends at the physical offset `end`.
     pub fn push(&mut self, end: u64, queue: &Arc<Queue>, tags_code: i64) {
         if self.records.len() < MAX_TRACKED_RECORDS {
             self.records.push_back(TrackedRecord { end, queue: queue.clone(), tags_code });
+            self.indexed = end;
         } else {
             *self = Unconfirmed::starting_at(end);
         }
     }
 
-    /// Drops the records that end after `to`.
-    pub fn truncate(mut self, to: u64) -> Unconfirmed {
-        while self.records.pop_back_if(|record| record.end > to).is_some() {}
-        Unconfirmed { from: self.from.min(to), ..self }
-    }
-
-    fn take_up_to(&mut self, end: u64) -> VecDeque<TrackedRecord> {
-        let rest = self.records.split_off(self.records.partition_point(|record| record.end <= end));
-        std::mem::replace(&mut self.records, rest)
+    fn take_up_to(&mut self, end: u64) -> Vec<TrackedRecord> {
+        let count = self.records.partition_point(|record| record.end <= end);
+        let taken = self.records.drain(..count).collect();
+        if self.records.is_empty() {
+            self.records.shrink_to(RETAINED_RECORDS);
+        }
+        taken
     }
 }
 
@@ -96,28 +100,54 @@ impl Store {
     /// the records were not tracked, calls it with `None` for each queue that has waiters.
     pub fn confirm(&self, to: u64, each: &mut dyn FnMut(&Arc<Queue>, Option<i64>)) {
         let confirmed = &self.queues.confirmed;
-        // Under this lock, every written record is also indexed.
-        let mut tail = self.tail.lock();
-        let to = to.min(tail.write);
-        let end = tail.write;
-        let Some(before) = confirmed.get() else {
-            tail.unconfirmed = Some(Unconfirmed::starting_at(end));
-            confirmed.0.store(to, Ordering::SeqCst);
-            return;
-        };
-        assert_written("confirm", before, end);
+        let to = to.min(self.written());
+        let mut unconfirmed = self.unconfirmed.lock();
 
-        let Some(unconfirmed) = tail.unconfirmed.as_mut().filter(|_| before < to) else { return };
+        if to > unconfirmed.indexed || confirmed.get().is_none() {
+            // An append may still be indexing what it has written. Under the tail lock, it has finished.
+            drop(unconfirmed);
+            let tail = self.tail.lock();
+            unconfirmed = self.unconfirmed.lock();
+            unconfirmed.indexed = tail.write;
+            if confirmed.get().is_none() {
+                *unconfirmed = Unconfirmed::starting_at(tail.write);
+                confirmed.0.store(to.min(tail.write), Ordering::SeqCst);
+            }
+        }
+
+        let to = to.min(unconfirmed.indexed);
+        let before = confirmed.0.load(Ordering::SeqCst);
+        assert_written("confirm", before, unconfirmed.indexed);
+        if to <= before {
+            return;
+        }
+
         confirmed.0.store(to, Ordering::SeqCst);
         let all_tracked = before >= unconfirmed.from;
         let tracked = unconfirmed.take_up_to(to);
-        drop(tail);
+        drop(unconfirmed);
 
         if !all_tracked {
             let waiting = |queue: &&Arc<Queue>| queue.waiters.load(Ordering::SeqCst) > 0;
             self.queues.sorted().iter().filter(waiting).for_each(|queue| each(queue, None));
         }
         tracked.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
+    }
+
+    /// Locks the unconfirmed records for an append; `None` while clients may read the whole log. The caller holds the tail
+    /// lock.
+    #[inline]
+    pub(crate) fn lock_unconfirmed(&self) -> Option<MutexGuard<'_, Unconfirmed>> {
+        self.queues.confirmed.get().map(|_| self.unconfirmed.lock())
+    }
+
+    /// Lowers the confirm offset to the log's new end, and forgets the records after it. The caller holds the tail lock.
+    pub(crate) fn end_confirmed_at(&self, end: u64) {
+        let mut unconfirmed = self.unconfirmed.lock();
+        while unconfirmed.records.pop_back_if(|record| record.end > end).is_some() {}
+        unconfirmed.from = unconfirmed.from.min(end);
+        unconfirmed.indexed = unconfirmed.indexed.min(end);
+        self.queues.confirmed.end_at(end);
     }
 
     /// Writes the confirm offset to its file. No sync is needed, because an older value remains valid.

@@ -1,4 +1,4 @@
-//! CRC-32C of the store's blocks. Every produced byte is checksummed here. The available crates need over three times
+//! CRC-32C of the store's blocks and records. Every produced byte is checksummed here. The available crates need over three times
 //! as many instructions on x86-64, so the `crc32c` crate is only the fallback.
 
 use crate::checksums::BLOCK;
@@ -21,7 +21,7 @@ pub(crate) fn checksum_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<
 
 /// Extends each checksum over its part. All parts must have the same length.
 fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
-    // Without optimization the loops below would slow every test down.
+    // Without optimization the loops below would slow every test down, and `make run`.
     #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
     if is_x86_feature_detected!("sse4.2") {
         // SAFETY: the processor has the one feature that the function requires.
@@ -34,7 +34,7 @@ fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
 #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
 #[target_feature(enable = "sse4.2")]
 fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
-    use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u64};
+    use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u32, _mm_crc32_u64};
     /// Words of each part per iteration of the unrolled loop.
     const STRIDE: usize = 32;
 
@@ -61,6 +61,10 @@ fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [
             state[lane] = _mm_crc32_u64(state[lane], u64::from_le_bytes(*word));
         }
         let mut crc = state[lane] as u32;
+        let (half, bytes) = bytes.as_chunks::<4>();
+        if let [half] = half {
+            crc = _mm_crc32_u32(crc, u32::from_le_bytes(*half));
+        }
         for byte in bytes {
             crc = _mm_crc32_u8(crc, *byte);
         }

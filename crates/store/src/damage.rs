@@ -9,10 +9,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
+use protocol::names;
 use tokio::sync::Notify;
 use tracing::warn;
 
 use crate::checksums::{BLOCK, Checksum};
+use crate::index::queue::Queue;
 use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
@@ -147,7 +149,7 @@ impl Store {
             let stop = |e: &io::Error| self.fail(format!("sync segment {:020}: {e}", segment.base));
             segment.file.sync().inspect_err(stop)?;
             sums.into_iter().try_for_each(|(number, sum)| segment.checksums.replace(number, &[sum]))?;
-            // Invalidate cached blocks, which may hold bytes that had no checksum.
+            // A read in progress may have damaged bytes that had no checksum.
             self.truncations.fetch_add(1, Ordering::AcqRel);
             self.damage.repaired_bytes.fetch_add(rewritten, Ordering::Relaxed);
         }
@@ -176,7 +178,7 @@ impl Store {
         let mut found = Vec::new();
         for queue in self.queues.sorted() {
             let mut offsets = Ranges::default();
-            damaged.iter().for_each(|range| offsets.insert(&queue.offsets_in(range)));
+            damaged.iter().for_each(|range| offsets.insert(&self.unreadable_in(&queue, range)));
             queue.gaps().iter().filter(|_| has_holes).for_each(|gap| offsets.insert(gap));
             let run = |offsets| Unreadable { topic: queue.topic.clone(), queue: queue.id, offsets };
             found.extend(offsets.iter().map(run).take(max - found.len()));
@@ -185,6 +187,31 @@ impl Store {
             }
         }
         found
+    }
+
+    /// Returns the offsets from a queue's first to its last record that a damaged range makes unreadable. The first and the
+    /// last block of the range can also hold intact records.
+    fn unreadable_in(&self, queue: &Queue, range: &Range<u64>) -> Range<u64> {
+        let mut offsets = queue.offsets_in(range);
+        // The broker's index of timers has no record checksums.
+        if &*queue.topic == names::TIMER_TOPIC {
+            return offsets;
+        }
+
+        let is_intact = |offset| {
+            let mut found = Vec::new();
+            queue.entries(offset, 1, true, &mut found).is_ok()
+                && found
+                    .iter()
+                    .any(|entry| entry.queue_offset == offset && self.intact_record(entry).is_some())
+        };
+        while !offsets.is_empty() && is_intact(offsets.start) {
+            offsets.start += 1;
+        }
+        while !offsets.is_empty() && is_intact(offsets.end - 1) {
+            offsets.end -= 1;
+        }
+        offsets
     }
 
     pub(crate) fn record_damage(&self, range: &Range<u64>) {

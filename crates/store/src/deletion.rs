@@ -12,7 +12,7 @@ use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::record::{Indexed, index_record};
 use crate::index::sealed::{self, IndexFile};
 use crate::log::tail::Tail;
-use crate::scan::scan;
+use crate::scan::scan_for_index;
 use crate::store::Store;
 
 impl Store {
@@ -131,10 +131,10 @@ impl Store {
         let affected: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
         for segment in affected {
             let Some(Keys::Active(keys)) = self.keys.read().get(&segment.base).cloned() else { continue };
-            let found = scan(&segment, segment.base.max(end), |record| {
+            let found = scan_for_index(&segment, segment.base.max(end), |record, checksum| {
                 if record.topic == topic
                     && let Indexed::DuplicateOffset(r) =
-                        index_record(record, &segment, &self.dropped, &self.queues, &keys)
+                        index_record(record, checksum, &segment, &self.dropped, &self.queues, &keys)
                 {
                     warn!("not indexed: {r}");
                 }

@@ -49,6 +49,14 @@ pub trait File: Send + Sync {
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
     /// Reads like [`File::read_at`], but fails with `WouldBlock` instead of blocking on disk I/O.
     fn try_read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
+    /// Calls [`File::read_at`] if the caller may wait, and otherwise [`File::try_read_at`].
+    fn read(&self, buffer: &mut [u8], at: u64, wait: bool) -> io::Result<usize> {
+        if wait { self.read_at(buffer, at) } else { self.try_read_at(buffer, at) }
+    }
+    /// Returns whether a position is known not to be in the page cache.
+    fn is_cold(&self, at: u64) -> bool {
+        self.try_read_at(&mut [0], at).is_err()
+    }
     /// Makes all written data and the length durable. After a failure the state of that data is unknown, so the caller
     /// must not continue.
     fn sync(&self) -> io::Result<()>;
@@ -60,6 +68,8 @@ pub trait File: Send + Sync {
     fn len(&self) -> io::Result<u64>;
     /// Hints that the kernel should start writing back a range.
     fn start_writeback(&self, _at: u64, _len: u64) {}
+    /// Hints that the kernel should start reading a range into the page cache.
+    fn prefetch(&self, _at: u64, _len: u64) {}
     /// Hints that the kernel should drop the clean pages of a range from the page cache.
     fn evict(&self, _at: u64, _len: u64) {}
 }

@@ -4,9 +4,12 @@
 //! | kind | file | layout |
 //! |---|---|---|
 //! | sealed index | `index/<base>.idx` | [`sealed`] |
+//! | checked entries | `checksums/<base>.idx` | `checked.rs` |
 //! | dropped topics | `dropped.json` | `dropped.rs` |
 
 mod active;
+mod checked;
+pub mod checksum;
 pub mod keys;
 mod parts;
 pub mod queue;

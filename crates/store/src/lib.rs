@@ -7,7 +7,7 @@
 //! - Recovery: `recover` opens a store, `scan` and `item` parse unindexed data, `torn` removes a torn write, `holes`
 //!   skips damage, and `reindex` recovers an open store
 //! - Integrity: `checksums` covers blocks, `scrub` verifies them, `damage` repairs them, and [`set_aside`] saves
-//!   truncated data
+//!   truncated data; [`index::checksum`] covers single records
 //! - Deletion: `deletion` and `dropped` (topics), `truncate` (the log's end), `reset` (the whole log), `space` and
 //!   [`retention`] (old segments)
 //! - Controller mode: `confirmed` (confirm offset), and `epochs`, `unclean_shutdown` and `starts` (offsets of idle
@@ -59,6 +59,7 @@ pub use epochs::{Epoch, EpochError, Epochs};
 pub use index::queue::{Entry, Queue};
 pub use log::error::ReadError;
 pub use log::follow::AppendLogError;
+pub use log::lock_times::TailLockTimes;
 pub use log::range::LogRead;
 pub use log::tail::{AppendError, Batch, RoleGeneration, Stored};
 pub use log::whole::{InvalidRecord, WholePrefix, whole_records};

@@ -19,7 +19,7 @@ use crate::index::queue::{Entry, Row};
 use crate::index::record::{Indexed, index_record};
 use crate::index::sealed::{self, DirectoryRow, IndexFile};
 use crate::index::table::{MAX_QUEUES, QueueTable};
-use crate::scan::{ScanEnd, scan, skip_damage};
+use crate::scan::{ScanEnd, scan_for_index, skip_damage};
 use crate::segment::{self, Segment};
 use crate::store::OpenError;
 use crate::time::next_store_time;
@@ -429,10 +429,10 @@ fn index_records(
     r.unverified = None;
 
     let end = loop {
-        let end = scan(segment, from, |record| {
+        let end = scan_for_index(segment, from, |record, checksum| {
             (context.progress)();
             if let Indexed::DuplicateOffset(repeated) =
-                index_record(record, segment, dropped, &r.queues, keys)
+                index_record(record, checksum, segment, dropped, &r.queues, keys)
             {
                 warn!("not indexed: {repeated}");
             }

@@ -113,10 +113,10 @@ impl Store {
         self.pending_seals.lock().clear();
         self.holes.lock().clear();
         self.sealed.notify_all();
-        self.cache.write().clear();
+        self.cache.clear();
 
-        tail.reposition(Tail::new(segment.clone(), begin, 0, keys));
-        self.queues.confirmed.end_at(begin);
+        *tail = Tail::new(segment.clone(), begin, 0, keys);
+        self.end_confirmed_at(begin);
         let mut segments = self.segments.write();
         *segments = [segment].into();
         // Update under the lock, so that no reader pairs the new segment with the old end.

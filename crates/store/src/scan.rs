@@ -6,6 +6,7 @@ use std::ops::Range;
 use protocol::message::{self, MAGIC_V1, MAGIC_V2, Record};
 
 use crate::checksums::{BLOCK, CHUNK};
+use crate::index::checksum::RecordChecksum;
 use crate::item::{Item, parse_item};
 use crate::segment::Segment;
 
@@ -37,6 +38,28 @@ pub(crate) fn scan_until(
     until: u64,
     mut each: impl FnMut(&Record<'_>),
 ) -> io::Result<ScanEnd> {
+    scan_verified(segment, from..until, |record, _| each(record))
+}
+
+/// Scans like [`scan`], and passes each record's checksum for the index. A record has none unless the block checksums
+/// verify all of it: the checksum of a damaged record would still be wrong after its repair.
+pub(crate) fn scan_for_index(
+    segment: &Segment,
+    from: u64,
+    mut each: impl FnMut(&Record<'_>, Option<RecordChecksum>),
+) -> io::Result<ScanEnd> {
+    scan_verified(segment, from..u64::MAX, |record, verified| {
+        each(record, verified.and_then(RecordChecksum::of))
+    })
+}
+
+/// Visits the intact records that start in `starts`, each with its bytes if block checksums cover them.
+fn scan_verified(
+    segment: &Segment,
+    starts: Range<u64>,
+    mut each: impl FnMut(&Record<'_>, Option<&[u8]>),
+) -> io::Result<ScanEnd> {
+    let Range { start: from, end: until } = starts;
     let ended = |end, is_full, reason| Ok(ScanEnd { end, is_full, reason, damaged: None });
     let mut at = from;
     let mut wanted = 0;
@@ -70,8 +93,8 @@ pub(crate) fn scan_until(
             }
             match parse_item(rest, at, segment.size as usize) {
                 Item::Record(r) => {
-                    each(&r);
                     at += r.total_size as u64;
+                    each(&r, (at <= span.covered).then_some(&rest[..r.total_size]));
                     rest = &rest[r.total_size..];
                 }
                 Item::Blank(size) if at + size as u64 == segment.end() => return ended(at, true, "blank"),

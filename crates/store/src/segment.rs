@@ -93,7 +93,7 @@ impl Segment {
 
     /// Returns whether a read at a physical offset would block on disk I/O.
     pub fn is_cold(&self, at: u64) -> bool {
-        self.file.try_read_at(&mut [0], at - self.base).is_err()
+        self.file.is_cold(at - self.base)
     }
 
     /// Returns the physical offset up to which the checksums prove that the segment was durable.

@@ -14,7 +14,7 @@
 //! | `archive.json` | the broker's relation to its archive, if it has one |
 //! | `lock` | held while the store is open |
 //!
-//! Lock order: `maintenance`, `tail`, `spare`, `flushing`, then at most one of the others.
+//! Lock order: `maintenance`, `tail`, `spare`, `flushing`, `unconfirmed`, then at most one of the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -30,7 +30,7 @@ use tracing::{error, info, warn};
 
 use crate::checksums;
 use crate::config::StoreConfig;
-use crate::confirmed::PersistedConfirmOffset;
+use crate::confirmed::{PersistedConfirmOffset, Unconfirmed};
 use crate::damage::Damage;
 use crate::disk::Disk;
 use crate::dropped::DeletedTopics;
@@ -38,8 +38,8 @@ use crate::epochs::{self, Epochs};
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Queue;
 use crate::index::table::{MAX_QUEUES, QueueTable};
-use crate::log::blocks::BlockCache;
 use crate::log::cache::TailCache;
+use crate::log::lock_times::LockSamples;
 use crate::log::page_cache::PageUse;
 use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
@@ -93,19 +93,21 @@ pub struct Store {
     pub(crate) log_dir: PathBuf,
     pub(crate) index_dir: PathBuf,
     pub(crate) tail: Mutex<Tail>,
+    pub(crate) lock_samples: LockSamples,
+    /// Records that clients may not read yet. The confirm offset changes only under this lock.
+    pub(crate) unconfirmed: Mutex<Unconfirmed>,
     /// The current role generation. Changes only under the tail lock.
     pub(crate) role_generation: AtomicU64,
     pub(crate) written: AtomicU64,
-    /// Incremented when existing log data changes (truncation, reset, repair, reindexing), so that readers retry and
-    /// cached blocks are invalidated.
+    /// Incremented when existing log data changes (truncation, reset, repair, reindexing), so that readers retry.
     pub(crate) truncations: AtomicU64,
     appended: Notify,
     /// Whether `appended` has ever been requested. Set under the tail lock.
     watched: AtomicBool,
     pub(crate) flushed: watch::Sender<u64>,
     pub(crate) awaited_flushes: AwaitedFlushes,
-    pub(crate) cache: RwLock<TailCache>,
-    pub(crate) blocks: BlockCache,
+    pub(crate) cache: TailCache,
+    pub(crate) disk_waits: AtomicU64,
     pub(crate) page_use: PageUse,
     pub(crate) segments: RwLock<VecDeque<Arc<Segment>>>,
     pub(crate) queues: QueueTable,
@@ -225,6 +227,8 @@ impl Store {
 
         let store = Arc::new(Store {
             tail: Mutex::new(Tail::new(active, found.end, found.last_time, found.active_keys)),
+            lock_samples: LockSamples::default(),
+            unconfirmed: Mutex::default(),
             role_generation: AtomicU64::new(0),
             written: AtomicU64::new(found.end),
             truncations: AtomicU64::new(0),
@@ -232,8 +236,8 @@ impl Store {
             watched: AtomicBool::new(false),
             flushed: watch::Sender::new(durable),
             awaited_flushes: AwaitedFlushes::default(),
-            cache: RwLock::new(TailCache::new(config.cache_bytes)),
-            blocks: BlockCache::new(config.cache_bytes / 4),
+            cache: TailCache::new(config.cache_bytes),
+            disk_waits: AtomicU64::new(0),
             page_use: PageUse::default(),
             segments: RwLock::new(found.segments.into()),
             queues: found.queues,
@@ -424,7 +428,7 @@ impl Store {
 
     /// Returns the size of the tail cache.
     pub fn cached_bytes(&self) -> usize {
-        self.cache.read().bytes()
+        self.cache.bytes()
     }
 
     // ---- failures ----

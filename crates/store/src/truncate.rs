@@ -224,7 +224,7 @@ impl Store {
         changed.retain(|queue| queue.truncate(segment.base, *to, *last_time));
         tail.keys.truncate((to - segment.base) as u32);
 
-        tail.reposition(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
+        *tail = Tail::new(segment.clone(), *to, *last_time, tail.keys.clone());
         segment.set_last_store_time(*last_time);
         segment.reset_synced();
 
@@ -280,18 +280,18 @@ impl Store {
         *self.pending_seals.lock() = found.unsealed.into();
         self.sealed.notify_all();
 
-        tail.reposition(Tail::new(last, found.end, found.last_time, found.active_keys));
+        *tail = Tail::new(last, found.end, found.last_time, found.active_keys);
         self.set_end(|segments| *segments = found.segments.into(), found.end);
         Ok(changed)
     }
 
     /// Changes the segment list and the log's end under one lock, so that readers see them consistently.
     fn set_end(&self, change: impl FnOnce(&mut VecDeque<Arc<Segment>>), to: u64) {
+        self.end_confirmed_at(to);
         let mut segments = self.segments.write();
         change(&mut segments);
         self.written.store(to, Ordering::Release);
         drop(segments);
-        self.queues.confirmed.end_at(to);
-        self.cache.write().truncate(to);
+        self.cache.truncate(to);
     }
 }

@@ -26,7 +26,7 @@ impl Eviction {
     pub fn before_read(&mut self, file: &dyn File, at: u64, end: u64) {
         while self.probed < end.min(at + AHEAD) {
             let next = end.min((self.probed / WINDOW + 1) * WINDOW);
-            if file.try_read_at(&mut [0], self.probed).is_err() {
+            if file.is_cold(self.probed) {
                 self.cold.push_back(self.probed..next);
             }
             self.probed = next;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
 use super::{Create, Disk, File, Space};
 
@@ -32,6 +32,39 @@ pub enum Fault {
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
     state: Arc<Mutex<FaultState>>,
+    gate: Arc<ReadGate>,
+}
+
+/// Makes the blocking reads of a disk wait until it is dropped.
+#[must_use]
+pub struct ReadHold(Arc<ReadGate>);
+
+#[derive(Default)]
+struct ReadGate {
+    counts: Mutex<GateCounts>,
+    opened: Condvar,
+}
+
+#[derive(Default)]
+struct GateCounts {
+    holds: usize,
+    held_reads: usize,
+}
+
+impl ReadGate {
+    fn pass(&self) {
+        let mut counts = self.counts.lock();
+        counts.held_reads += 1;
+        self.opened.wait_while(&mut counts, |counts| counts.holds > 0);
+        counts.held_reads -= 1;
+    }
+}
+
+impl Drop for ReadHold {
+    fn drop(&mut self) {
+        self.0.counts.lock().holds -= 1;
+        self.0.opened.notify_all();
+    }
 }
 
 #[derive(Default)]
@@ -48,7 +81,18 @@ fn dead() -> io::Error {
 impl FaultyDisk {
     /// Wraps a disk; it has no faults yet.
     pub fn new(inner: Arc<dyn Disk>) -> FaultyDisk {
-        FaultyDisk { inner, state: Arc::default() }
+        FaultyDisk { inner, state: Arc::default(), gate: Arc::default() }
+    }
+
+    /// Simulates a slow disk. Reads that do not block are unaffected; see [`Fault::ColdReads`].
+    pub fn hold_reads(&self) -> ReadHold {
+        self.gate.counts.lock().holds += 1;
+        ReadHold(self.gate.clone())
+    }
+
+    /// Returns how many threads wait in a read.
+    pub fn held_reads(&self) -> usize {
+        self.gate.counts.lock().held_reads
     }
 
     /// Enables a fault.
@@ -149,6 +193,7 @@ impl File for FaultyFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+        self.disk.gate.pass();
         self.disk.check(Fault::FailedRead, io::ErrorKind::Other)?;
         self.inner.read_at(buffer, at)
     }

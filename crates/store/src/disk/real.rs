@@ -7,9 +7,11 @@ use std::num::NonZeroU64;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use rustix::fs::{Advice, FallocateFlags, FlockOperation, fadvise, fallocate, fdatasync, flock, statvfs};
+use rustix::fs::{
+    Advice, FallocateFlags, FlockOperation, fadvise, fallocate, fdatasync, flock, fstatfs, statvfs,
+};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev, retry_on_intr};
 
 use super::watch::Activity;
@@ -39,7 +41,7 @@ impl Disk for RealDisk {
             .create(create != Create::No)
             .truncate(create == Create::Fresh)
             .open(path)?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(Arc::new(RealFile { file, fallback: OnceLock::new() }))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
@@ -110,23 +112,43 @@ fn write_all_slices(
     Ok(())
 }
 
-struct RealFile(fs::File);
+struct RealFile {
+    file: fs::File,
+    /// Set once the file system has rejected a non-blocking read.
+    fallback: OnceLock<Fallback>,
+}
+
+/// What replaces a non-blocking read on a file system that has none.
+enum Fallback {
+    /// An ordinary read, because the files are in memory.
+    Read,
+    /// Nothing, because any read may wait, as on NFS.
+    WouldBlock,
+}
+
+impl Fallback {
+    fn of(file: &fs::File) -> Fallback {
+        // The types differ between C libraries.
+        let is_tmpfs = fstatfs(file).is_ok_and(|fs| i128::from(fs.f_type) == i128::from(libc::TMPFS_MAGIC));
+        if is_tmpfs { Fallback::Read } else { Fallback::WouldBlock }
+    }
+}
 
 impl File for RealFile {
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
-        ACTIVITY.write(|| self.0.write_all_at(bytes, at))
+        ACTIVITY.write(|| self.file.write_all_at(bytes, at))
     }
 
     fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
         let mut slices = [bytes, padding].map(io::IoSlice::new);
-        let write = |slices: &[io::IoSlice<'_>], at| Ok(retry_on_intr(|| pwritev(&self.0, slices, at))?);
+        let write = |slices: &[io::IoSlice<'_>], at| Ok(retry_on_intr(|| pwritev(&self.file, slices, at))?);
         ACTIVITY.write(|| write_all_slices(&mut slices, at, write))
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
         let mut done = 0;
         while done < buffer.len() {
-            match ACTIVITY.run(|| self.0.read_at(&mut buffer[done..], at + done as u64)) {
+            match ACTIVITY.run(|| self.file.read_at(&mut buffer[done..], at + done as u64)) {
                 Ok(0) => break,
                 Ok(n) => done += n,
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
@@ -137,36 +159,48 @@ impl File for RealFile {
     }
 
     fn try_read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+        match self.fallback.get() {
+            Some(Fallback::Read) => return self.read_at(buffer, at),
+            Some(Fallback::WouldBlock) => return Err(io::ErrorKind::WouldBlock.into()),
+            None => {}
+        }
+
         let wanted = buffer.len();
         let mut slices = [io::IoSliceMut::new(buffer)];
-        let read = retry_on_intr(|| preadv2(self.0.as_fd(), &mut slices, at, ReadWriteFlags::NOWAIT));
+        let read = retry_on_intr(|| preadv2(self.file.as_fd(), &mut slices, at, ReadWriteFlags::NOWAIT));
         match read {
             Ok(n) if n == wanted => Ok(n),
             // A short read means uncached data or the end of the file. Only a blocking read can distinguish them.
             Ok(_) | Err(Errno::AGAIN) => Err(io::ErrorKind::WouldBlock.into()),
-            // The file system does not support non-blocking reads.
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.read_at(buffer, at),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
+                self.fallback.get_or_init(|| Fallback::of(&self.file));
+                self.try_read_at(buffer, at)
+            }
             Err(e) => Err(e.into()),
         }
     }
 
+    fn is_cold(&self, at: u64) -> bool {
+        self.try_read_at(&mut [0], at).is_err() && self.fallback.get().is_none()
+    }
+
     fn sync(&self) -> io::Result<()> {
-        ACTIVITY.write(|| Ok(fdatasync(&self.0)?))
+        ACTIVITY.write(|| Ok(fdatasync(&self.file)?))
     }
 
     fn allocate(&self, len: u64) -> io::Result<()> {
-        match ACTIVITY.run(|| retry_on_intr(|| fallocate(&self.0, FallocateFlags::empty(), 0, len))) {
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.0.set_len(len.max(self.0.metadata()?.len())),
+        match ACTIVITY.run(|| retry_on_intr(|| fallocate(&self.file, FallocateFlags::empty(), 0, len))) {
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.file.set_len(len.max(self.file.metadata()?.len())),
             other => Ok(other?),
         }
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        self.file.set_len(len)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     /// Eviction starts writeback too, but on finding dirty pages it schedules work on every CPU.
@@ -176,13 +210,20 @@ impl File for RealFile {
         // SAFETY: the call takes no pointers, and the descriptor is open. rustix has no wrapper for it.
         #[allow(unsafe_code)]
         unsafe {
-            libc::sync_file_range(self.0.as_raw_fd(), at as i64, len as i64, libc::SYNC_FILE_RANGE_WRITE);
+            libc::sync_file_range(self.file.as_raw_fd(), at as i64, len as i64, libc::SYNC_FILE_RANGE_WRITE);
+        }
+    }
+
+    fn prefetch(&self, at: u64, len: u64) {
+        // A length of zero would mean the rest of the file. This is only a hint, so errors are ignored.
+        if len > 0 {
+            let _ = ACTIVITY.run(|| fadvise(&self.file, at, NonZeroU64::new(len), Advice::WillNeed));
         }
     }
 
     fn evict(&self, at: u64, len: u64) {
         // This is only a hint, so errors are ignored.
-        let _ = fadvise(&self.0, at, NonZeroU64::new(len), Advice::DontNeed);
+        let _ = fadvise(&self.file, at, NonZeroU64::new(len), Advice::DontNeed);
     }
 }
 

@@ -1,6 +1,7 @@
 //! In-memory index entries of one queue for the active segment. Stored in chunks, so that growth never copies much
 //! while the tail lock is held.
 
+use super::checksum::RecordChecksum;
 use super::queue::Entry;
 
 const CHUNK_LEN: usize = 1024;
@@ -13,22 +14,27 @@ pub(super) struct ActiveEntries {
     last: Vec<CompactEntry>,
 }
 
-/// A 16-byte entry that omits the queue offset and segment base, which its part holds.
+/// A 20-byte entry that omits the queue offset and segment base, which its part holds.
 #[derive(Clone, Copy)]
+#[repr(Rust, packed(4))]
 pub(super) struct CompactEntry {
     pub relative: u32,
     pub size: u32,
     tags_code: i64,
+    checksum: Option<RecordChecksum>,
 }
 
 impl ActiveEntries {
+    /// Adds an entry of the segment with this base.
     #[inline]
-    pub fn push(&mut self, relative: u32, size: u32, tags_code: i64) {
+    pub fn push(&mut self, segment: u64, entry: &Entry) {
         // The first chunk starts small, because most queues have few messages per segment.
         if self.last.len() == CHUNK_LEN {
             self.full.push(std::mem::replace(&mut self.last, Vec::with_capacity(CHUNK_LEN)));
         }
-        self.last.push(CompactEntry { relative, size, tags_code });
+
+        let Entry { physical, size, tags_code, checksum, .. } = *entry;
+        self.last.push(CompactEntry { relative: (physical - segment) as u32, size, tags_code, checksum });
     }
 
     fn chunk(&self, number: usize) -> &[CompactEntry] {
@@ -63,6 +69,7 @@ impl ActiveEntries {
                 physical: segment + c.relative as u64,
                 size: c.size,
                 tags_code: c.tags_code,
+                checksum: c.checksum,
             }
         };
         out.extend((start..start + n).map(entry));

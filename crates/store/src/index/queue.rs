@@ -10,6 +10,7 @@ use parking_lot::RwLock;
 use tracing::warn;
 
 use super::active::ActiveEntries;
+use super::checksum::RecordChecksum;
 use super::parts::{Body, Part, Parts};
 use super::sealed::{ENTRY_LEN, IndexFile};
 use crate::index::visibility::Confirmed;
@@ -25,6 +26,16 @@ pub struct Entry {
     pub size: u32,
     /// Hash of the message's tags, or [`protocol::timer::index_code`] for a timer message.
     pub tags_code: i64,
+    /// Verifies the record. Without it, as for the records of older releases, a read verifies whole blocks.
+    pub checksum: Option<RecordChecksum>,
+}
+
+impl Entry {
+    /// Returns the physical offset after the record.
+    pub fn end(&self) -> u64 {
+        // An index file without checksums may be damaged.
+        self.physical.saturating_add(self.size.into())
+    }
 }
 
 /// A queue of a topic.
@@ -145,6 +156,9 @@ impl Queue {
                     let at = at + (from - part.first) * ENTRY_LEN as u64;
                     // The lock blocks appends, which must not wait for the disk.
                     drop(inner);
+                    if wait && left == max && n < left {
+                        self.prefetch(from + n as u64, left - n);
+                    }
                     file.entries(at, from, n, wait, out)?;
                 }
             }
@@ -153,6 +167,24 @@ impl Queue {
             left -= n;
         }
         Ok(())
+    }
+
+    /// Starts reading `count` entries of the parts that begin at `from` or later. The messages of a quiet queue are in many
+    /// index files, and a read would otherwise wait for each in turn.
+    #[cold]
+    fn prefetch(&self, from: u64, mut count: usize) {
+        let mut wanted = Vec::new();
+        for part in self.inner.read().parts.iter().skip_while(|part| part.first < from) {
+            let Body::Sealed { file, at } = &part.body else { break };
+            let of_part = count.min(part.count as usize);
+            wanted.push((file.clone(), *at, of_part));
+            count -= of_part;
+            if count == 0 {
+                break;
+            }
+        }
+
+        wanted.into_iter().for_each(|(file, at, count)| file.prefetch_entries(at, count));
     }
 
     /// Returns the queue offsets of the records that overlap a range of the log. May block on disk I/O.
@@ -228,20 +260,19 @@ impl Queue {
         inner.next = entry.queue_offset + 1;
         self.assigned.store(inner.next.max(self.assigned.load(Ordering::Relaxed)), Ordering::Relaxed);
 
-        let relative = (entry.physical - segment) as u32;
         if let Some(part) = inner.parts.back_mut()
             && part.segment == segment
             && part.first + part.count as u64 == entry.queue_offset
             && let Body::Active(active) = &mut part.body
         {
-            active.push(relative, entry.size, entry.tags_code);
+            active.push(segment, entry);
             part.count += 1;
             part.max_time = part.max_time.max(time);
             return false;
         }
 
         let mut active = ActiveEntries::default();
-        active.push(relative, entry.size, entry.tags_code);
+        active.push(segment, entry);
         let first = entry.queue_offset;
         inner.parts.push_back(Part {
             segment,
@@ -333,7 +364,7 @@ impl Queue {
             Some(entries) => {
                 let mut active = ActiveEntries::default();
                 for e in entries {
-                    active.push((e.physical - segment) as u32, e.size, e.tags_code);
+                    active.push(segment, &e);
                 }
                 Body::Active(active)
             }
@@ -423,7 +454,13 @@ mod tests {
         let q = Queue::new("T".into(), 0, 1, Arc::default());
         for i in 0..n {
             assert_eq!(q.assign(), i);
-            let e = Entry { queue_offset: i, physical: 1000 + i * 10, size: 10, tags_code: i as i64 };
+            let e = Entry {
+                queue_offset: i,
+                physical: 1000 + i * 10,
+                size: 10,
+                tags_code: i as i64,
+                checksum: None,
+            };
             assert_eq!(q.push(1000, &e, i as i64), i == 0);
         }
         q
@@ -458,7 +495,7 @@ mod tests {
             assert_eq!(q.last_before(1000, to), kept.checked_sub(1).map(|last| 1000 + last * 10));
             assert_eq!(q.truncate(1000, to, kept as i64 - 1), kept < 2500);
             assert_eq!((q.bounds(), q.assign()), ((0, kept), kept));
-            let e = Entry { queue_offset: kept, physical: to, size: 10, tags_code: -1 };
+            let e = Entry { queue_offset: kept, physical: to, size: 10, tags_code: -1, checksum: None };
             q.push(1000, &e, 2500);
             let mut out = Vec::new();
             q.entries(0, usize::MAX, false, &mut out).unwrap();
@@ -470,7 +507,7 @@ mod tests {
     #[test]
     fn removing_segments_advances_only_the_min_offset() {
         let q = queue(3);
-        let e = Entry { queue_offset: 3, physical: 2000, size: 10, tags_code: 0 };
+        let e = Entry { queue_offset: 3, physical: 2000, size: 10, tags_code: 0, checksum: None };
         assert!(q.push(2000, &e, 9));
         q.remove_before(2000);
         assert_eq!(q.bounds(), (3, 4));
@@ -481,7 +518,7 @@ mod tests {
     #[test]
     fn seal_row_of_an_idle_queue_has_its_next_offset() {
         let q = queue(3);
-        let e = Entry { queue_offset: 3, physical: 3000, size: 10, tags_code: 0 };
+        let e = Entry { queue_offset: 3, physical: 3000, size: 10, tags_code: 0, checksum: None };
         q.push(3000, &e, 9);
         let row = q.seal_row(1000).unwrap();
         assert_eq!(row, Row { first: 0, count: 3, min_time: 0, max_time: 2, at: 0 });
@@ -491,19 +528,31 @@ mod tests {
     #[test]
     #[should_panic(expected = "offsets of T/0 are not contiguous: 4 is appended where 3 comes next")]
     fn append_that_skips_an_offset_panics() {
-        queue(3).push(1000, &Entry { queue_offset: 4, physical: 1030, size: 10, tags_code: 0 }, 3);
+        queue(3).push(
+            1000,
+            &Entry { queue_offset: 4, physical: 1030, size: 10, tags_code: 0, checksum: None },
+            3,
+        );
     }
 
     #[test]
     #[should_panic(expected = "offsets of T/0 repeat: 2 is indexed where 3 comes next")]
     fn indexing_an_offset_twice_panics() {
-        queue(3).push_found(1000, &Entry { queue_offset: 2, physical: 1030, size: 10, tags_code: 0 }, 3);
+        queue(3).push_found(
+            1000,
+            &Entry { queue_offset: 2, physical: 1030, size: 10, tags_code: 0, checksum: None },
+            3,
+        );
     }
 
     #[test]
     fn appends_continue_after_a_found_record_that_skips_offsets() {
         let q = queue(3);
-        q.push_found(1000, &Entry { queue_offset: 7, physical: 1030, size: 10, tags_code: 0 }, 3);
+        q.push_found(
+            1000,
+            &Entry { queue_offset: 7, physical: 1030, size: 10, tags_code: 0, checksum: None },
+            3,
+        );
         assert_eq!((q.gaps().pop(), q.assign()), (Some(3..7), 8));
     }
 }

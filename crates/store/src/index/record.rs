@@ -6,6 +6,7 @@ use std::sync::Arc;
 use protocol::message::{Record, SYS_TRANSACTION};
 use protocol::properties;
 
+use super::checksum::RecordChecksum;
 use super::keys::{self, ActiveKeys, KeyEntry};
 use super::queue::{Entry, Queue};
 use super::table::{MAX_QUEUES, QueueTable};
@@ -44,6 +45,7 @@ impl fmt::Display for DuplicateOffset {
 /// Adds the queue entry and the keys of a record, with the same result as an append.
 pub(crate) fn index_record(
     record: &Record<'_>,
+    checksum: Option<RecordChecksum>,
     segment: &Segment,
     dropped: &DeletedTopics,
     queues: &QueueTable,
@@ -75,7 +77,7 @@ pub(crate) fn index_record(
             protocol::names::TIMER_TOPIC => protocol::timer::index_code(record.properties),
             _ => properties::tags_code(reserved.tags),
         };
-        let entry = Entry { queue_offset, physical, size: record.total_size as u32, tags_code };
+        let entry = Entry { queue_offset, physical, size: record.total_size as u32, tags_code, checksum };
         queue.push_found(segment.base, &entry, record.store_timestamp);
         indexed = Indexed::Entry(queue, tags_code);
     }

@@ -12,12 +12,15 @@
 //!
 //! The queue rows are followed by an empty row with queue id 2³² − 1 for each deleted topic whose records are omitted.
 //! If a failover undoes the deletion, this marks the file as incomplete. Releases that do not know such rows skip them.
+//!
+//! Reads prefer the copy of the entries that `checked.rs` describes.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::checked::CheckedEntries;
 use super::keys::KeyEntry;
 use super::queue::{Entry, Row};
 use super::search::partition_point;
@@ -40,6 +43,8 @@ const MAX_DIRECTORY: u64 = 4 << 30;
 pub struct IndexFile {
     file: Arc<dyn File>,
     checksums: Checksums,
+    /// `None` if they are missing, as for a file of an older release.
+    checked: Option<CheckedEntries>,
     /// CRC-32 of the header, which binds the block checksums to this file.
     seed: u64,
     is_damaged: AtomicBool,
@@ -51,6 +56,7 @@ pub struct IndexFile {
     pub last_store_time: i64,
     /// Deleted topics whose records are not indexed.
     pub omitted_topics: Vec<String>,
+    entries_at: u64,
     keys_at: u64,
     keys: u32,
 }
@@ -130,7 +136,7 @@ fn write_all(
     dir: &Path,
     file: Arc<dyn File>,
     content: &mut Content,
-    entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
+    mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
 ) -> io::Result<Arc<IndexFile>> {
     let topics = content.rows.iter().map(|r| &r.topic).chain(&content.omitted_topics);
     let directory_len: usize = topics.map(|topic| 2 + topic.len() + 4 + 8 + 4 + 8 + 8 + 8).sum();
@@ -163,31 +169,60 @@ fn write_all(
         Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK_BUFFER_BYTES) };
     sink.put(&header)?;
     sink.put(&directory)?;
-    write_entries(&mut sink, &content.rows, entries)?;
+    for_each_entry(&content.rows, &mut entries, |entry| sink.put(&encode_entry(entry)))?;
     for k in &content.keys {
         sink.put(&(u64::from(k.hash) << 32 | u64::from(k.relative)).to_be_bytes())?;
     }
     sink.flush()?;
     checksums.store_after(|| file.sync())?;
 
+    // These come last and may fail: on a full disk, only a sealed segment can be deleted.
+    let checked = checked_entries(&checksums, sink.at, seed, content.base).filter(|checked| {
+        let mut writer = checked.writer();
+        for_each_entry(&content.rows, entries, |entry| writer.put(entry))
+            .and_then(|()| writer.flush())
+            .inspect_err(|e| {
+                tracing::warn!(
+                    base = content.base,
+                    "record checksums not written, reads of this segment verify whole blocks: {e}"
+                )
+            })
+            .is_ok()
+    });
+
     Ok(Arc::new(IndexFile {
         file,
         checksums,
+        checked,
         seed,
         is_damaged: AtomicBool::new(false),
         base: content.base,
         covers: content.covers,
         last_store_time: content.last_store_time,
         omitted_topics: content.omitted_topics.clone(),
+        entries_at,
         keys_at,
         keys: content.keys.len() as u32,
     }))
 }
 
-fn write_entries(
-    sink: &mut Sink<'_>,
+/// Locates the checked entries of an index file of `len` bytes.
+fn checked_entries(checksums: &Checksums, len: u64, seed: u64, base: u64) -> Option<CheckedEntries> {
+    checksums.space_after(len).map(|(file, at)| CheckedEntries { file, at, seed, base })
+}
+
+fn encode_entry(entry: &Entry) -> [u8; ENTRY_LEN] {
+    let mut bytes = [0; ENTRY_LEN];
+    bytes[..8].copy_from_slice(&entry.physical.to_be_bytes());
+    bytes[8..12].copy_from_slice(&entry.size.to_be_bytes());
+    bytes[12..].copy_from_slice(&entry.tags_code.to_be_bytes());
+    bytes
+}
+
+fn for_each_entry(
     rows: &[DirectoryRow],
     mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
+    mut each: impl FnMut(&Entry) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut part = Vec::new();
     for (i, r) in rows.iter().enumerate() {
@@ -203,13 +238,7 @@ fn write_entries(
                 )));
             }
 
-            for e in &part {
-                let mut entry = [0; ENTRY_LEN];
-                entry[..8].copy_from_slice(&e.physical.to_be_bytes());
-                entry[8..12].copy_from_slice(&e.size.to_be_bytes());
-                entry[12..].copy_from_slice(&e.tags_code.to_be_bytes());
-                sink.put(&entry)?;
-            }
+            part.iter().try_for_each(&mut each)?;
             from += part.len() as u64;
         }
     }
@@ -328,15 +357,19 @@ impl IndexFile {
         let seed = seed_of(&head);
         let is_damaged = AtomicBool::new(false);
         let checksums = Checksums::open(disk, &checksums::index_path(dir, base), seed, Create::No)?;
+        let checked =
+            checked_entries(&checksums, len, seed, base).filter(|it| it.has(entries / ENTRY_LEN as u64));
         let file = IndexFile {
             file,
             checksums,
+            checked,
             seed,
             is_damaged,
             base,
             covers,
             last_store_time,
             omitted_topics,
+            entries_at,
             keys_at,
             keys,
         };
@@ -390,12 +423,39 @@ impl IndexFile {
 
     /// Appends the `n` entries at file position `at` to `out`. `first` is the queue offset of the first one.
     pub fn entries(&self, at: u64, first: u64, n: usize, wait: bool, out: &mut Vec<Entry>) -> io::Result<()> {
+        if let Some(checked) = &self.checked
+            && checked.read(self.entry_number(at), first, n, wait, out)?
+        {
+            return Ok(());
+        }
+
         let bytes = self.read(at, n * ENTRY_LEN, wait)?;
         out.extend(bytes.chunks_exact(ENTRY_LEN).zip(first..).filter_map(|(entry, queue_offset)| {
             let mut f = Fields(entry);
-            Some(Entry { queue_offset, physical: f.u64()?, size: f.u32()?, tags_code: f.u64()? as i64 })
+            Some(Entry {
+                queue_offset,
+                physical: f.u64()?,
+                size: f.u32()?,
+                tags_code: f.u64()? as i64,
+                checksum: None,
+            })
         }));
         Ok(())
+    }
+
+    /// Starts reading the `n` entries at file position `at` from the disk.
+    pub(super) fn prefetch_entries(&self, at: u64, n: usize) {
+        if let Some(checked) = &self.checked {
+            return checked.prefetch(self.entry_number(at), n);
+        }
+
+        let len = (n * ENTRY_LEN) as u64;
+        self.checksums.prefetch(at..at + len);
+        self.file.prefetch(at, len);
+    }
+
+    fn entry_number(&self, at: u64) -> u64 {
+        (at - self.entries_at) / ENTRY_LEN as u64
     }
 
     /// Returns all keys, sorted. May block on disk I/O.
@@ -480,6 +540,7 @@ fn decode_rows(bytes: &[u8], n: u32, entries_at: u64) -> Option<Vec<DirectoryRow
 mod tests {
     use super::*;
     use crate::disk::memory::MemoryDisk;
+    use crate::index::checksum::RecordChecksum;
 
     fn written(disk: &MemoryDisk) -> Arc<IndexFile> {
         let row = |first, count| Row { first, count, min_time: 5, max_time: 9, at: 0 };
@@ -503,6 +564,7 @@ mod tests {
                 physical: (1 << 30) + k * 100,
                 size: 100,
                 tags_code: -(k as i64),
+                checksum: RecordChecksum::from_bits(k as u32),
             }));
             Ok(())
         })
@@ -518,7 +580,11 @@ mod tests {
         assert_eq!((file.covers, file.last_store_time), ((1 << 30) + 500, 9));
         let mut out = Vec::new();
         file.entries(rows[0].row.at + ENTRY_LEN as u64, 11, 2, false, &mut out).unwrap();
-        assert_eq!(out[1], Entry { queue_offset: 12, physical: (1 << 30) + 200, size: 100, tags_code: -2 });
+        let checksum = RecordChecksum::from_bits(2);
+        assert_eq!(
+            out[1],
+            Entry { queue_offset: 12, physical: (1 << 30) + 200, size: 100, tags_code: -2, checksum }
+        );
         assert_eq!(file.find_key(1).unwrap(), (100..200).collect::<Vec<_>>());
         assert_eq!(file.find_key(2).unwrap(), Vec::<u32>::new());
         assert!(IndexFile::open(&disk, Path::new("/i"), 0).unwrap().is_none());

@@ -2,6 +2,10 @@
 //! never split across chunks, so every record is a contiguous slice.
 
 use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 /// Size of a chunk, unless a run is larger.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -11,117 +15,143 @@ const MIN_OWNED_BYTES: usize = 16 << 10;
 
 /// The most recently appended bytes, within a memory budget.
 pub(crate) struct TailCache {
+    content: RwLock<Content>,
+    budget: usize,
+}
+
+#[derive(Default)]
+struct Content {
     chunks: VecDeque<Chunk>,
     bytes: usize,
-    budget: usize,
+    /// The newest part of what was received as a slave.
+    replicated: Range<u64>,
 }
 
 struct Chunk {
     base: u64,
-    data: Vec<u8>,
+    /// Shared with the readers that are copying from it.
+    data: Arc<Vec<u8>>,
 }
 
 impl TailCache {
     pub fn new(budget: usize) -> TailCache {
-        TailCache { chunks: VecDeque::new(), bytes: 0, budget }
+        TailCache { content: RwLock::default(), budget }
     }
 
     /// Adds a run that was written at a physical offset.
-    pub fn append(&mut self, at: u64, run: &[u8]) {
-        self.append_within(self.budget, at, run);
-    }
-
-    /// Adds a run that a slave has received. Few read from a slave, so it keeps only what a new master needs first.
-    pub fn append_replicated(&mut self, at: u64, run: &[u8]) {
-        self.append_within(self.budget / 4, at, run);
-    }
-
-    fn append_within(&mut self, budget: usize, at: u64, run: &[u8]) {
-        if let Some(last) = self.chunks.back_mut()
-            && last.base + last.data.len() as u64 == at
-            && last.data.capacity() - last.data.len() >= run.len()
+    pub fn append(&self, at: u64, run: &[u8]) {
+        let mut content = self.content.write();
+        if let Some(last) = content.chunks.back_mut()
+            && let Some(data) = Arc::get_mut(&mut last.data)
+            && last.base + data.len() as u64 == at
+            && data.capacity() - data.len() >= run.len()
         {
-            last.data.extend_from_slice(run);
+            data.extend_from_slice(run);
             return;
         }
 
-        let size = CHUNK_BYTES.max(run.len());
-        let mut data = self.evict(budget, size);
-        data.clear();
-        data.reserve_exact(size);
-        self.bytes += data.capacity();
+        let mut data = content.make_room(self.budget, CHUNK_BYTES.max(run.len()));
         data.extend_from_slice(run);
-        self.chunks.push_back(Chunk { base: at, data });
+        content.push(at, data);
     }
 
     /// Adds a run by taking its buffer instead of copying it, and returns an empty replacement buffer. Copies runs that
     /// would waste memory as their own chunk.
-    pub fn append_owned(&mut self, at: u64, mut run: Vec<u8>) -> Vec<u8> {
+    pub fn append_owned(&self, at: u64, mut run: Vec<u8>) -> Vec<u8> {
         if run.len() < MIN_OWNED_BYTES || run.len() < run.capacity() / 4 {
             self.append(at, &run);
             run.clear();
             return run;
         }
 
-        let size = run.capacity();
-        let mut reuse = self.evict(self.budget, size);
-        reuse.clear();
+        let mut content = self.content.write();
         // Match the size of the taken buffer, so that the next batch need not grow it.
-        reuse.reserve_exact(size);
-
-        self.bytes += size;
-        self.chunks.push_back(Chunk { base: at, data: run });
-        reuse
+        let replacement = content.make_room(self.budget, run.capacity());
+        content.push(at, run);
+        replacement
     }
 
-    /// Evicts the oldest chunks until `size` more bytes fit in `budget`. Returns an evicted buffer for reuse.
-    fn evict(&mut self, budget: usize, size: usize) -> Vec<u8> {
-        let mut reuse = Vec::new();
-        while self.bytes + size > budget {
-            let Some(chunk) = self.chunks.pop_front() else { break };
-            self.bytes -= chunk.data.capacity();
-            if chunk.data.capacity() <= CHUNK_BYTES {
-                reuse = chunk.data;
-            }
-        }
-        reuse
+    /// Records that a slave's log has grown to `end`. Few read from a slave, so it leaves its bytes to the page cache.
+    pub fn on_replicated(&self, end: u64) {
+        let replicated = end.saturating_sub(self.budget as u64 / 4)..end;
+        *self.content.write() = Content { replicated, ..Content::default() };
     }
 
-    /// Returns a range of the log if a single chunk holds all of it.
-    pub fn get(&self, at: u64, len: usize) -> Option<&[u8]> {
-        let i = self.chunks.partition_point(|p| p.base <= at).checked_sub(1)?;
-        let chunk = &self.chunks[i];
+    /// Returns whether a physical offset is among the last that were received as a slave. After a failover, a slave that
+    /// reads there is not catching up with a backlog.
+    pub fn is_recently_replicated(&self, at: u64) -> bool {
+        self.content.read().replicated.contains(&at)
+    }
+
+    /// Calls `read` with the bytes from the physical offset `at` to the end of their chunk, if they are cached. Appends
+    /// wait for it only if that is the chunk which they extend.
+    #[inline]
+    pub fn with_bytes_from<T>(&self, at: u64, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+        let content = self.content.read();
+        let index = content.chunks.partition_point(|chunk| chunk.base <= at).checked_sub(1)?;
+        let chunk = &content.chunks[index];
         let start = (at - chunk.base) as usize;
-        chunk.data.get(start..start.checked_add(len)?)
+        if start >= chunk.data.len() {
+            return None;
+        }
+        if index + 1 == content.chunks.len() {
+            return Some(read(&chunk.data[start..]));
+        }
+
+        let data = chunk.data.clone();
+        drop(content);
+        Some(read(&data[start..]))
     }
 
-    /// Returns the cached bytes from the physical offset `at` to the end of their chunk.
-    pub fn rest(&self, at: u64) -> Option<&[u8]> {
-        let i = self.chunks.partition_point(|p| p.base <= at).checked_sub(1)?;
-        let chunk = &self.chunks[i];
-        chunk.data.get((at - chunk.base) as usize..).filter(|rest| !rest.is_empty())
+    /// Returns the physical offset of the first cached byte.
+    pub fn begin(&self) -> Option<u64> {
+        self.content.read().chunks.front().map(|chunk| chunk.base)
     }
 
     /// Discards the bytes at or after the physical offset `to`.
-    pub fn truncate(&mut self, to: u64) {
-        while let Some(mut last) = self.chunks.pop_back() {
+    pub fn truncate(&self, to: u64) {
+        let mut content = self.content.write();
+        while let Some(last) = content.chunks.pop_back() {
+            content.bytes -= last.data.capacity();
             if last.base < to {
-                last.data.truncate((to - last.base) as usize);
-                self.chunks.push_back(last);
-                return;
+                let mut data = Arc::unwrap_or_clone(last.data);
+                data.truncate((to - last.base) as usize);
+                return content.push(last.base, data);
             }
-            self.bytes -= last.data.capacity();
         }
     }
 
-    pub fn clear(&mut self) {
-        self.chunks.clear();
-        self.bytes = 0;
+    pub fn clear(&self) {
+        *self.content.write() = Content::default();
     }
 
     /// Returns the allocated size of all chunks.
     pub fn bytes(&self) -> usize {
-        self.bytes
+        self.content.read().bytes
+    }
+}
+
+impl Content {
+    fn push(&mut self, base: u64, data: Vec<u8>) {
+        self.bytes += data.capacity();
+        self.chunks.push_back(Chunk { base, data: Arc::new(data) });
+    }
+
+    /// Evicts the oldest chunks until `size` more bytes fit in `budget`. Returns an empty buffer for that many bytes, if
+    /// possible an evicted one.
+    fn make_room(&mut self, budget: usize, size: usize) -> Vec<u8> {
+        let mut buffer = Vec::new();
+        while self.bytes + size > budget {
+            let Some(chunk) = self.chunks.pop_front() else { break };
+            self.bytes -= chunk.data.capacity();
+            if let Some(data) = Arc::into_inner(chunk.data).filter(|data| data.capacity() <= CHUNK_BYTES) {
+                buffer = data;
+            }
+        }
+
+        buffer.clear();
+        buffer.reserve_exact(size);
+        buffer
     }
 }
 
@@ -129,9 +159,15 @@ impl TailCache {
 mod tests {
     use super::*;
 
+    impl TailCache {
+        fn get(&self, at: u64, len: usize) -> Option<Vec<u8>> {
+            self.with_bytes_from(at, |bytes| bytes.get(..len).map(<[u8]>::to_vec))?
+        }
+    }
+
     #[test]
     fn large_runs_are_moved_and_small_ones_copied() {
-        let mut c = TailCache::new(3 * CHUNK_BYTES);
+        let c = TailCache::new(3 * CHUNK_BYTES);
         let mut at = 0;
         for i in 0..500u32 {
             let len = if i % 3 == 0 { 100 } else { 20_000 };
@@ -142,34 +178,52 @@ mod tests {
             assert!(c.bytes() <= 3 * CHUNK_BYTES);
             at += len as u64;
         }
-        assert_eq!(c.bytes(), c.chunks.iter().map(|p| p.data.capacity()).sum::<usize>());
+        assert_eq!(c.bytes(), c.content.read().chunks.iter().map(|p| p.data.capacity()).sum::<usize>());
     }
 
     #[test]
     fn next_run_replaces_truncated_data() {
         for to in [0, 1, 999, 1000, 2500, CHUNK_BYTES as u64, 3 * CHUNK_BYTES as u64 - 1000] {
-            let mut c = TailCache::new(8 * CHUNK_BYTES);
+            let c = TailCache::new(8 * CHUNK_BYTES);
             (0..3 * CHUNK_BYTES as u64 / 1000).for_each(|i| c.append(i * 1000, &[1; 1000]));
             c.truncate(to);
             assert_eq!(c.get(to, 1), None, "{to}");
             assert!(to == 0 || c.get(to - 1, 1).is_some(), "{to}");
-            assert_eq!(c.bytes(), c.chunks.iter().map(|p| p.data.capacity()).sum::<usize>());
+            assert_eq!(c.bytes(), c.content.read().chunks.iter().map(|p| p.data.capacity()).sum::<usize>());
             c.append(to, &[2; 1000]);
-            assert_eq!(c.get(to, 1000), Some(&[2; 1000][..]), "{to}");
+            assert_eq!(c.get(to, 1000), Some(vec![2; 1000]), "{to}");
         }
     }
 
     #[test]
-    fn a_slave_uses_a_quarter_of_the_budget() {
-        let (mut c, run) = (TailCache::new(8 * CHUNK_BYTES), vec![1; CHUNK_BYTES]);
-        (0..8).for_each(|i| c.append(i * CHUNK_BYTES as u64, &run));
-        c.append_replicated(8 * CHUNK_BYTES as u64, &run);
-        assert_eq!(c.bytes(), 2 * CHUNK_BYTES);
+    fn a_master_that_becomes_a_slave_frees_the_cache() {
+        let cache = TailCache::new(4000);
+        cache.append(0, &[1; 100]);
+        cache.on_replicated(5000);
+        assert_eq!(cache.bytes(), 0);
+        assert_eq!([3999, 4000, 5000].map(|at| cache.is_recently_replicated(at)), [false, true, false]);
+    }
+
+    #[test]
+    fn a_reader_of_a_full_chunk_blocks_no_append_and_keeps_its_bytes() {
+        let cache = TailCache::new(2 * CHUNK_BYTES);
+        let append =
+            |number: u8| cache.append(number as u64 * CHUNK_BYTES as u64, &vec![number; CHUNK_BYTES]);
+        (0..2).for_each(append);
+
+        let read = cache.with_bytes_from(0, |bytes| {
+            assert!(!cache.content.is_locked());
+            cache.truncate(10);
+            cache.append(10, &[9; 10]);
+            (1..4).for_each(append);
+            bytes.to_vec()
+        });
+        assert!(read == Some(vec![0; CHUNK_BYTES]));
     }
 
     #[test]
     fn tail_is_cached_within_the_budget() {
-        let mut c = TailCache::new(3 * CHUNK_BYTES);
+        let c = TailCache::new(3 * CHUNK_BYTES);
         let mut at = 0;
         for i in 0..5000u32 {
             let run = vec![i as u8; 1000];
@@ -180,16 +234,16 @@ mod tests {
         }
         assert_eq!(c.get(0, 10), None);
         assert_eq!(c.get(at, 1), None);
-        assert_eq!(c.get(at - 1, 1), Some(&[(4999u32 as u8)][..]));
+        assert_eq!(c.get(at - 1, 1), Some(vec![4999u32 as u8]));
         c.append(at + 500, &[7; 3]);
         assert_eq!(c.get(at, 1), None, "a gap is not readable");
-        assert_eq!(c.get(at + 500, 3), Some(&[7; 3][..]));
+        assert_eq!(c.get(at + 500, 3), Some(vec![7; 3]));
         c.append(at + 503, &vec![8; 4 * CHUNK_BYTES]);
         assert_eq!(
             c.get(at + 503, 4 * CHUNK_BYTES).unwrap().len(),
             4 * CHUNK_BYTES,
             "an oversized run evicts all other chunks"
         );
-        assert_eq!(c.chunks.len(), 1);
+        assert_eq!(c.content.read().chunks.len(), 1);
     }
 }

@@ -37,3 +37,10 @@ range.start, range.end
         source: io::Error,
     },
 }
+
+/// Returns the error for an index entry that does not describe the record at the physical offset `at`.
+#[cold]
+pub(super) fn index_mismatch(at: u64) -> ReadError {
+    let source = io::Error::new(io::ErrorKind::InvalidData, "index and log disagree about the record");
+    ReadError::Io { at, source }
+}

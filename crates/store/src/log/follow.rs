@@ -9,6 +9,7 @@ use protocol::message::{BLANK_HEAD, Record};
 use tracing::warn;
 
 use super::tail::{AbortOnPanic, AppendError, Tail};
+use crate::index::checksum::RecordChecksum;
 use crate::index::queue::Queue;
 use crate::index::record::{Indexed, index_record};
 use crate::item::{Item, parse_item};
@@ -68,9 +69,7 @@ impl Store {
     ) -> Result<u64, AppendLogError> {
         self.wait_for_seals();
         let mut visible = Vec::new();
-        let mut tail = self.tail.lock();
-        let result = self.append_replicated(&mut tail, at, bytes, &mut visible);
-        drop(tail);
+        let result = self.with_tail(|tail| self.append_replicated(tail, at, bytes, &mut visible));
         self.notify_appended();
         visible.iter().for_each(|(queue, tags_code)| each(queue, *tags_code));
         result
@@ -117,17 +116,19 @@ impl Store {
         let segment = tail.segment.clone();
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
-        // This broker may be the next master, whose consumers and slaves then need the newest records first.
-        self.cache.write().append_replicated(begin, bytes);
+        self.cache.on_replicated(end);
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(end, Ordering::Release);
 
         let mut repeated = (0, None);
         visible.reserve(records.len());
+        let mut unconfirmed = self.lock_unconfirmed();
         for record in records {
-            match index_record(record, &segment, &self.dropped, &self.queues, &tail.keys) {
+            let encoded = &bytes[(record.physical_offset as u64 - begin) as usize..][..record.total_size];
+            let checksum = RecordChecksum::of(encoded);
+            match index_record(record, checksum, &segment, &self.dropped, &self.queues, &tail.keys) {
                 Indexed::Entry(queue, tags_code) => {
-                    if let Some(unconfirmed) = &mut tail.unconfirmed {
+                    if let Some(unconfirmed) = &mut unconfirmed {
                         unconfirmed.push(
                             record.physical_offset as u64 + record.total_size as u64,
                             &queue,
@@ -142,6 +143,7 @@ impl Store {
             segment.record_store_time(record.store_timestamp);
             tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
+        drop(unconfirmed);
 
         if let (n, Some(last)) = repeated {
             // Log once per batch: a master with wrong queue offsets would otherwise flood the log output.

@@ -37,11 +37,6 @@ impl PageUse {
         self.new_bytes.fetch_add(bytes, Ordering::Relaxed);
         written
     }
-
-    /// Records that a read for a consumer or slave missed the tail cache.
-    pub fn on_read(&self) {
-        self.is_read.store(true, Ordering::Relaxed);
-    }
 }
 
 /// A snapshot of [`PageUse`].
@@ -99,6 +94,14 @@ impl Recycler {
 }
 
 impl Store {
+    /// Records that a read at a physical offset missed the tail cache. A slave has none, and reads the broker's own newest
+    /// records from the files all the time.
+    pub(super) fn on_file_read(&self, at: u64) {
+        if !self.page_use.is_read.load(Ordering::Relaxed) && !self.cache.is_recently_replicated(at) {
+            self.page_use.is_read.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Evicts the range that is due, and samples the page usage when enough has been appended.
     pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
         let end = self.written();

@@ -9,6 +9,7 @@
 //! `docs/internals/decisions/0035-zeros-ahead-no-recycled-segments.md` explains why old segments are not reused instead.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
 
 use super::tail::{AppendError, Tail, ZEROS, write_error};
 use crate::store::Store;
@@ -53,6 +54,7 @@ impl Store {
     /// Writes records at the tail without advancing it. Requires the tail lock, so that the zeros cannot overwrite a
     /// record.
     pub(super) fn write_at_tail(&self, tail: &mut Tail, records: &[u8]) -> Result<(), AppendError> {
+        let begun = tail.write_time.map(|_| Instant::now());
         let Tail { segment, prewritten, write, .. } = tail;
         let at = *write - segment.base;
         let end = *write - segment.base + records.len() as u64;
@@ -70,8 +72,10 @@ impl Store {
             return Err(write_error(tail.write, e));
         }
 
-        tail.segment.checksums.append(records);
         self.prewrite_stride(tail, at, end);
+        tail.write_time = tail.write_time.zip(begun).map(|(time, begun)| time + begun.elapsed());
+
+        tail.segment.checksums.append(records);
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use crate::store::Store;
 pub struct LogRead {
     /// Bytes appended; 0 only at the log's end.
     pub bytes: usize,
-    /// Whether the bytes came from the tail cache, without a file read.
+    /// Whether the bytes came from the tail cache, or are among the last that this store received as a slave.
     pub from_memory: bool,
 }
 
@@ -42,7 +42,7 @@ impl Store {
             return Ok(LogRead { bytes, from_memory: true });
         }
 
-        self.page_use.on_read();
+        self.on_file_read(at);
         let bytes = match self.read_segment(&segment, at, wanted, wait, out) {
             // The data before the damage can still be replicated.
             Err(ReadError::Damaged { range }) if range.start > at => {
@@ -51,7 +51,7 @@ impl Store {
             }
             read => read.map(|()| wanted)?,
         };
-        Ok(LogRead { bytes, from_memory: false })
+        Ok(LogRead { bytes, from_memory: self.cache.is_recently_replicated(at) })
     }
 
     /// Returns the segment that holds an offset and how far it is written; `None` at the log's end.
@@ -67,16 +67,17 @@ impl Store {
         }
     }
 
-    /// Copies the contiguous cached bytes at `at` and returns their count. Blocks appends meanwhile.
+    /// Copies the contiguous cached bytes at `at` and returns their count.
     fn copy_cached(&self, at: u64, wanted: usize, out: &mut Vec<u8>) -> usize {
-        let cache = self.cache.read();
         let mut copied = 0;
-        while copied < wanted
-            && let Some(rest) = cache.rest(at + copied as u64)
-        {
-            let part = &rest[..rest.len().min(wanted - copied)];
-            out.extend_from_slice(part);
-            copied += part.len();
+        while copied < wanted {
+            let copy = |bytes: &[u8]| {
+                let part = &bytes[..bytes.len().min(wanted - copied)];
+                out.extend_from_slice(part);
+                part.len()
+            };
+            let Some(len) = self.cache.with_bytes_from(at + copied as u64, copy) else { break };
+            copied += len;
         }
         copied
     }

@@ -1,5 +1,5 @@
-//! Reads records from the tail cache or the segment files. Callers that must not block on disk I/O pass `wait = false`
-//! and get [`ReadError::WouldBlock`] instead.
+//! Reads by physical offset and by store time, verified by the block checksums. Callers that must not block on disk I/O
+//! pass `wait = false` and get [`ReadError::WouldBlock`] instead.
 
 use std::io;
 use std::sync::Arc;
@@ -9,154 +9,15 @@ use protocol::message;
 
 use crate::index::queue::{Entry, Queue};
 use crate::index::search::partition_point;
-use crate::item::{Item, parse_item};
-use crate::log::error::ReadError;
+use crate::log::error::{ReadError, index_mismatch};
 use crate::segment::Segment;
 use crate::store::Store;
 use crate::time::is_future;
-
-/// Records at most this far apart are fetched with one read.
-const MERGE_GAP: u64 = 64 * 1024;
-/// Merge distance for page cache reads, where copying a larger gap costs more than another system call.
-const MERGE_GAP_CACHED: u64 = 4 * 1024;
-/// A merged read is at most this long.
-const MERGE_MAX: u64 = 1 << 20;
 
 /// Largest size field accepted in a read by physical offset, which may point at arbitrary bytes.
 const MAX_RECORD: u64 = 128 << 20;
 
 impl Store {
-    /// Appends the records of all entries to `out`, one after the other; nothing on error.
-    ///
-    /// # Errors
-    /// See [`ReadError`]; `WouldBlock` only when `wait` is false.
-    pub fn read_entries(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let begin = out.len();
-        let bytes: u64 = entries.iter().map(|e| u64::from(e.size)).sum();
-        // Bounded, because sizes are not checked yet.
-        out.reserve(bytes.min(MERGE_MAX) as usize);
-        let result =
-            self.read_each(entries, wait, out).and_then(|()| self.check_bodies(entries, &out[begin..]));
-        if result.is_err() {
-            out.truncate(begin);
-        }
-        result
-    }
-
-    /// Reads the records of `entries` up to the first damaged one, and returns how many were read. Blocks on disk I/O.
-    ///
-    /// # Errors
-    /// See [`ReadError`]; `Damaged` only when the first record is damaged.
-    pub fn read_until_damage(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<usize, ReadError> {
-        let range = match self.read_entries(entries, true, out) {
-            Err(ReadError::Damaged { range }) => range,
-            other => return other.map(|()| entries.len()),
-        };
-
-        // Reading the range again would wait for its repair again.
-        let is_outside = |e: &Entry| e.physical >= range.end || e.physical + u64::from(e.size) <= range.start;
-        match entries
-            .iter()
-            .take_while(|e| is_outside(e) && self.read_entries(&[**e], true, out).is_ok())
-            .count()
-        {
-            0 => Err(ReadError::Damaged { range }),
-            count => Ok(count),
-        }
-    }
-
-    /// Verifies RocketMQ's body checksum for records whose blocks have no checksums yet, as in a store of an older
-    /// release.
-    fn check_bodies(&self, entries: &[Entry], mut records: &[u8]) -> Result<(), ReadError> {
-        let unverified_end = self.damage.unverified_end.load(Ordering::Relaxed);
-        for e in entries.iter().take_while(|e| e.physical < unverified_end) {
-            if !matches!(parse_item(records, e.physical, e.size as usize), Item::Record(_)) {
-                let range =
-                    self.segment_of(e.physical)?.blocks_of(e.physical..e.physical + u64::from(e.size));
-                self.record_damage(&range);
-                return Err(ReadError::Damaged { range });
-            }
-            records = &records[e.size as usize..];
-        }
-        Ok(())
-    }
-
-    fn read_each(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let mut rest = self.read_cached(entries, out)?;
-        let by_blocks = self.blocks.is_worthwhile(rest);
-        let mut span = Vec::new();
-
-        while let [first, others @ ..] = rest {
-            self.page_use.on_read();
-            if by_blocks {
-                let begin = out.len();
-                self.read_from_blocks(first, wait, out)?;
-                check_entry(first, &out[begin..])?;
-                rest = others;
-            } else {
-                rest = self.read_neighbours(rest, wait, &mut span, out)?;
-                rest = self.read_cached(rest, out)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Copies the leading cached records and returns the remaining entries. Holds a lock that blocks appends, so it
-    /// must not do disk I/O.
-    fn read_cached<'e>(&self, entries: &'e [Entry], out: &mut Vec<u8>) -> Result<&'e [Entry], ReadError> {
-        let cache = self.cache.read();
-        for (i, e) in entries.iter().enumerate() {
-            let Some(bytes) = cache.get(e.physical, e.size as usize) else { return Ok(&entries[i..]) };
-            check_entry(e, bytes)?;
-            out.extend_from_slice(bytes);
-        }
-        Ok(&[])
-    }
-
-    /// Fetches the first record and those shortly after it with one read, using `span` as a buffer. Returns the
-    /// remaining entries.
-    fn read_neighbours<'e>(
-        &self,
-        rest: &'e [Entry],
-        wait: bool,
-        span: &mut Vec<u8>,
-        out: &mut Vec<u8>,
-    ) -> Result<&'e [Entry], ReadError> {
-        let [first, ..] = rest else { return Ok(rest) };
-        let gap = if wait { MERGE_GAP } else { MERGE_GAP_CACHED };
-        let segment = self.segment_of(first.physical)?;
-
-        let mut end = first.physical + first.size as u64;
-        let near = |e: &&Entry, end: &mut u64| {
-            let e_end = e.physical.saturating_add(e.size as u64);
-            let ok = e.physical >= *end
-                && e.physical - *end <= gap
-                && e_end - first.physical <= MERGE_MAX
-                && e_end <= segment.end();
-            if ok {
-                *end = e_end;
-            }
-            ok
-        };
-        let n = 1 + rest[1..].iter().take_while(|e| near(e, &mut end)).count();
-
-        if n == 1 {
-            let begin = out.len();
-            self.read_file(first.physical, first.size as usize, wait, out)?;
-            return check_entry(first, &out[begin..]).map(|()| &rest[1..]);
-        }
-
-        span.clear();
-        self.read_file(first.physical, (end - first.physical) as usize, wait, span)?;
-        for e in &rest[..n] {
-            let at = (e.physical - first.physical) as usize;
-            let record = &span[at..at + e.size as usize];
-            check_entry(e, record)?;
-            out.extend_from_slice(record);
-        }
-        Ok(&rest[n..])
-    }
-
     pub(crate) fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {
         let segments = self.segments.read();
         let found = segments.partition_point(|s| s.base <= at).checked_sub(1).map(|i| &segments[i]);
@@ -170,13 +31,20 @@ impl Store {
         }
     }
 
-    fn read_file(&self, at: u64, len: usize, wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
+    /// Appends a verified range to `out`, after its repair if necessary. Appends nothing on error.
+    pub(super) fn read_file(
+        &self,
+        at: u64,
+        len: usize,
+        wait: bool,
+        out: &mut Vec<u8>,
+    ) -> Result<(), ReadError> {
         let begin = out.len();
         self.read_repaired(wait, || {
             out.truncate(begin);
             let segment = self.segment_of(at)?;
             if len as u64 > segment.end() - at {
-                return Err(ReadError::Io { at, source: index_mismatch() });
+                return Err(index_mismatch(at));
             }
             if at + len as u64 > self.written() {
                 // The log was truncated within this range after the entries were looked up.
@@ -230,6 +98,41 @@ impl Store {
 
     /// Returns the record at a physical offset. May block on disk I/O.
     pub fn read_record(&self, at: u64) -> Result<Vec<u8>, ReadError> {
+        match self.record_at(at, true) {
+            Err(damaged @ ReadError::Damaged { .. }) => self.intact_record_at(at).ok_or(damaged),
+            result => result,
+        }
+    }
+
+    /// Returns an intact record from a damaged block. A consumer that has received it must be able to send it back.
+    #[cold]
+    fn intact_record_at(&self, at: u64) -> Option<Vec<u8>> {
+        // The unverified bytes only serve to find the index entry, whose checksum then decides.
+        let segment = self.segment_of(at).ok()?;
+        let mut size = [0; 4];
+        segment.file.read_at(&mut size, at - segment.base).ok()?;
+        let mut bytes = vec![0; (u32::from_be_bytes(size) as usize).min(self.config.max_record_bytes)];
+        segment.file.read_at(&mut bytes, at - segment.base).ok()?;
+        let message::Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
+
+        let queue = self.queue(record.topic, record.queue_id as u32)?;
+        let mut found = Vec::new();
+        queue.entries(record.queue_offset as u64, 1, true, &mut found).ok()?;
+        self.intact_record(found.first().filter(|entry| entry.physical == at)?)
+    }
+
+    /// Returns the record at a physical offset, or [`ReadError::WouldBlock`] if it is not in memory.
+    pub fn try_read_record(&self, at: u64) -> Result<Vec<u8>, ReadError> {
+        self.record_at(at, false)
+    }
+
+    fn record_at(&self, at: u64, wait: bool) -> Result<Vec<u8>, ReadError> {
+        let read = |len: usize, out: &mut Vec<u8>| {
+            let copy = |cached: &[u8]| cached.get(..len).map(|bytes| out.extend_from_slice(bytes));
+            let is_cached = self.cache.with_bytes_from(at, copy).flatten().is_some();
+            if is_cached { Ok(()) } else { self.read_file(at, len, wait, out) }
+        };
+
         let mut bytes = Vec::new();
         let bad = |source: &str| ReadError::Io { at, source: io::Error::other(source.to_owned()) };
         let end = self.segment_of(at)?.end().min(self.written()).min(at + MAX_RECORD);
@@ -237,14 +140,14 @@ impl Store {
             return Err(bad("no record begins here"));
         }
 
-        self.read_file(at, 4, true, &mut bytes)?;
+        read(4, &mut bytes)?;
         let size = u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]) as u64;
         if size < message::MIN_RECORD as u64 || size > end - at {
             return Err(bad("no record begins here"));
         }
 
         bytes.clear();
-        self.read_file(at, size as usize, true, &mut bytes)?;
+        read(size as usize, &mut bytes)?;
         match message::decode(&bytes, bytes.len()) {
             message::Decoded::Record(r) if r.physical_offset == at as i64 && r.intact() => Ok(bytes),
             _ => Err(bad("no record begins here")),
@@ -265,12 +168,15 @@ impl Store {
 
     /// Returns the store time of an entry's record, in ms since the Unix epoch. May block on disk I/O.
     pub fn store_time(&self, entry: &Entry) -> Result<i64, ReadError> {
+        if let Some(time) = self.cache.with_bytes_from(entry.physical, message::store_timestamp) {
+            return Ok(time.unwrap_or(0));
+        }
+
         let len = message::TIMESTAMP_PREFIX.min(entry.size as usize);
         let mut bytes = Vec::new();
-        // Not a `match`, which would hold the cache lock during the disk read.
-        let cached = self.cache.read().get(entry.physical, len).map(|b| bytes.extend_from_slice(b)).is_some();
-        if !cached {
-            self.read_file(entry.physical, len, true, &mut bytes)?;
+        match self.read_file(entry.physical, len, true, &mut bytes) {
+            Err(damaged @ ReadError::Damaged { .. }) => bytes = self.intact_record(entry).ok_or(damaged)?,
+            read => read?,
         }
         Ok(message::store_timestamp(&bytes).unwrap_or(0))
     }
@@ -343,16 +249,4 @@ impl Store {
         }
         Ok(next)
     }
-}
-
-/// Checks that a record matches its index entry in size, queue offset and physical offset.
-fn check_entry(e: &Entry, record: &[u8]) -> Result<(), ReadError> {
-    let is_match = record.get(..4) == Some(&e.size.to_be_bytes())
-        && record.get(20..28) == Some(&e.queue_offset.to_be_bytes())
-        && record.get(28..36) == Some(&e.physical.to_be_bytes());
-    if is_match { Ok(()) } else { Err(ReadError::Io { at: e.physical, source: index_mismatch() }) }
-}
-
-fn index_mismatch() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "index and log disagree about the record")
 }

@@ -127,6 +127,7 @@ mod tests {
         append(&store);
         assert_eq!(append(&store), next_base, "the second record is in the next segment");
         store.create_spare_at(next_base);
+        store.cache.clear();
         assert!(store.read_record(next_base).is_ok());
     }
 

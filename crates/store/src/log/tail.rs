@@ -5,11 +5,12 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use protocol::message::{self, BLANK_HEAD, NewRecord};
 
 use super::prewrite::Prewritten;
-use crate::confirmed::Unconfirmed;
+use crate::index::checksum::{PartialChecksum, RecordChecksum};
 use crate::index::keys::{ActiveKeys, KeyEntry};
 use crate::index::queue::{Entry, Queue};
 use crate::segment::Segment;
@@ -41,6 +42,8 @@ struct BatchItem {
     len: usize,
     tags_code: i64,
     keys_end: usize,
+    partial_checksum: Option<PartialChecksum>,
+    checksum: Option<RecordChecksum>,
     stored: Option<Stored>,
 }
 
@@ -87,7 +90,17 @@ impl Batch {
 
         let len = self.bytes.len() - start;
         let keys_end = self.keys.len();
-        self.items.push(BatchItem { queue, start, len, tags_code, keys_end, stored: None });
+        let partial_checksum = PartialChecksum::of(&self.bytes[start..]);
+        self.items.push(BatchItem {
+            queue,
+            start,
+            len,
+            tags_code,
+            keys_end,
+            partial_checksum,
+            checksum: None,
+            stored: None,
+        });
         self.items.len() - 1
     }
 
@@ -178,8 +191,8 @@ pub(crate) struct Tail {
     pub writeback_end: u64,
     /// The store is being closed.
     pub closed: bool,
-    /// Records that clients may not read yet; `None` until [`Store::confirm`] is first called.
-    pub unconfirmed: Option<Unconfirmed>,
+    /// Time that the current append has spent writing, if it is being timed.
+    pub write_time: Option<Duration>,
 }
 
 /// Aborts the process on a panic, because a partly updated tail is not safe to use. A server's panic hook exits first if
@@ -214,9 +227,7 @@ impl Store {
     /// See [`AppendError`]; some records may have been stored nevertheless, see [`Batch::stored`].
     pub fn append(&self, batch: &mut Batch, now_ms: i64) -> Result<u64, AppendError> {
         self.wait_for_seals();
-        let mut tail = self.tail.lock();
-        let result = self.append_at(&mut tail, batch, now_ms);
-        drop(tail);
+        let result = self.with_tail(|tail| self.append_at(tail, batch, now_ms));
         self.notify_appended();
         result
     }
@@ -263,12 +274,9 @@ impl Store {
         let mut at = begin;
         for item in &mut batch.items[from..to] {
             let queue_offset = item.queue.assign();
-            message::assign(
-                &mut batch.bytes[item.start..item.start + item.len],
-                queue_offset as i64,
-                at as i64,
-                time,
-            );
+            let record = &mut batch.bytes[item.start..item.start + item.len];
+            message::assign(record, queue_offset as i64, at as i64, time);
+            item.checksum = item.partial_checksum.and_then(|partial| partial.finish(record));
             item.stored = Some(Stored { queue_offset, physical: at, size: item.len as u32 });
             at += item.len as u64;
         }
@@ -285,13 +293,18 @@ impl Store {
         if from == 0 && to == batch.items.len() {
             // The batch no longer needs the encoded bytes, so move its buffer into the cache.
             let bytes = std::mem::take(&mut batch.bytes);
-            batch.bytes = self.cache.write().append_owned(begin, bytes);
+            batch.bytes = self.cache.append_owned(begin, bytes);
         } else {
-            self.cache.write().append(begin, run);
+            self.cache.append(begin, run);
         }
         // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(at, Ordering::Release);
         tail.index_run(batch, from..to, time);
+        if let Some(mut unconfirmed) = self.lock_unconfirmed() {
+            for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
+                unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
+            }
+        }
 
         tail.segment.record_store_time(time);
         tail.last_time = time;
@@ -326,18 +339,11 @@ impl Tail {
             prewritten: Prewritten::default(),
             writeback_end: end,
             closed: false,
-            unconfirmed: None,
+            write_time: None,
         }
     }
 
-    /// Moves the tail to a new position after a truncation, reset or recovery. Keeps tracking the unconfirmed records
-    /// before it.
-    pub fn reposition(&mut self, position: Tail) {
-        let unconfirmed = self.unconfirmed.take().map(|unconfirmed| unconfirmed.truncate(position.write));
-        *self = Tail { unconfirmed, ..position };
-    }
-
-    /// Adds written records to their queues, the key index and the unconfirmed records.
+    /// Adds written records to their queues and the key index.
     #[inline]
     fn index_run(&mut self, batch: &mut Batch, items: Range<usize>, time: i64) {
         let Range { start: from, end: to } = items;
@@ -352,18 +358,13 @@ impl Tail {
                 physical: s.physical,
                 size: s.size,
                 tags_code: item.tags_code,
+                checksum: item.checksum,
             };
             item.queue.push(base, &entry, time);
             batch.keys[key..item.keys_end].iter_mut().for_each(|k| k.relative = (s.physical - base) as u32);
             key = item.keys_end;
         }
         self.keys.push_all(&batch.keys[keys_from..key]);
-
-        if let Some(unconfirmed) = &mut self.unconfirmed {
-            for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
-                unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
-            }
-        }
     }
 
     /// Returns how many leading records fit in the active segment. The run ends before a record of a removed queue.

@@ -1,83 +1,129 @@
-//! Tests the block cache for backlog reads: one read serves interleaved queues, and stale blocks are never returned.
+//! Tests reads of a backlog: how many reads, bytes and waits for the disk they take, and that stale entries read nothing.
 
-use std::ops::Range;
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
 
-use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
-use store::{Store, StoreConfig};
+use store::disk::{Create, Disk};
+use store::{Entry, Store, StoreConfig};
 
+use crate::harness::cached::{CachedDisk, Counts, PAGE, PageCache};
 use crate::harness::{append, numbered, numbers};
 
-const QUEUES: u64 = 4;
+const PULL: usize = 32;
+const SEGMENT: u64 = 2 << 20;
 
-/// Opens a store whose segment size is not a multiple of the block size. Records cross block boundaries.
-fn open(disk: &FaultyDisk) -> Arc<Store> {
-    let config = StoreConfig { segment_bytes: 100_000, cache_bytes: 1 << 20, ..StoreConfig::new("/s") };
-    Store::open(config, Arc::new(disk.clone())).unwrap()
+/// One pull's messages in sealed segments, none of them in the tail cache.
+struct Backlog {
+    disk: MemoryDisk,
+    cache: Arc<Mutex<PageCache>>,
+    segment_bytes: u64,
 }
 
-fn fill(store: &Store, numbers: Range<u64>) {
-    numbers.for_each(|n| _ = append(store, "T", (n % QUEUES) as u32, &numbered(n, 300), 1).unwrap());
+impl Backlog {
+    /// Puts `gap` bytes of another topic after each message.
+    fn new(segment_bytes: u64, gap: usize) -> Backlog {
+        let backlog = Backlog { disk: MemoryDisk::new(1 << 30), cache: Arc::default(), segment_bytes };
+        let store = backlog.open();
+        for n in 0..PULL as u64 {
+            append(&store, "T", 0, &numbered(n, 1024), 1).unwrap();
+            if gap > 0 {
+                append(&store, "Other", 0, &vec![b'x'; gap], 1).unwrap();
+            }
+        }
+
+        append(&store, "Other", 0, &vec![b'x'; segment_bytes as usize - 500], 1).unwrap();
+        store.close();
+        backlog
+    }
+
+    /// Opens the store with an empty page cache.
+    fn open(&self) -> Arc<Store> {
+        let config =
+            StoreConfig { segment_bytes: self.segment_bytes, cache_bytes: 0, ..StoreConfig::new("/s") };
+        let store = Store::open(config, Arc::new(CachedDisk(self.disk.clone(), self.cache.clone()))).unwrap();
+        *self.cache.lock().unwrap() = PageCache::default();
+        store
+    }
+
+    /// Reads the messages, and returns the cost and their size.
+    fn pull(&self, store: &Store) -> (Counts, usize) {
+        let mut records = Vec::new();
+        store.read_entries(&entries(store), true, &mut records).unwrap();
+        (std::mem::take(&mut self.cache.lock().unwrap().counts), records.len())
+    }
+
+    /// Leaves only the block checksums of each index file, as older releases write them.
+    fn remove_record_checksums(&self) {
+        for name in self.disk.list(Path::new("/s/index")).unwrap() {
+            let open = |directory| self.disk.open(&Path::new(directory).join(&name), Create::No).unwrap();
+            open("/s/checksums").set_len(open("/s/index").len().unwrap().div_ceil(PAGE) * 8).unwrap();
+        }
+    }
 }
 
-fn push_out_of_the_tail_cache(store: &Store) {
-    (0..50).for_each(|_| _ = append(store, "Other", 0, &[b'x'; 50_000], 1).unwrap());
-}
-
-fn of_queue(queue: u64, numbers: Range<u64>) -> Vec<u64> {
-    numbers.filter(|n| n % QUEUES == queue).collect()
-}
-
-fn backlog() -> (FaultyDisk, Arc<Store>) {
-    let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
-    let store = open(&disk);
-    fill(&store, 0..200);
-    push_out_of_the_tail_cache(&store);
-    assert_eq!(numbers(&store, "T", 0), of_queue(0, 0..200));
-    (disk, store)
+fn entries(store: &Store) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    store.queue("T", 0).unwrap().entries(0, PULL, true, &mut entries).unwrap();
+    assert_eq!(entries.len(), PULL);
+    entries
 }
 
 #[test]
-fn cached_block_serves_other_queues_without_disk_reads() {
-    let (disk, store) = backlog();
-    let (mut entries, mut records) = (Vec::new(), Vec::new());
-    store.queue("T", 1).unwrap().entries(0, 40, true, &mut entries).unwrap();
-    disk.begin(Fault::FailedRead);
-    store.read_entries(&entries, false, &mut records).unwrap();
-    assert_eq!(records.len(), entries.iter().map(|entry| entry.size as usize).sum::<usize>());
-}
+fn a_cached_pull_reads_its_entries_and_each_run_of_records_and_nothing_else() {
+    for (gap, runs) in [(0, 1), (8000, PULL), (40_000, PULL)] {
+        let backlog = Backlog::new(SEGMENT, gap);
+        let store = backlog.open();
+        backlog.pull(&store);
 
-#[test]
-fn a_consumed_block_is_released_but_stays_once_a_second_group_needs_it() {
-    let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
-    let store = open(&disk);
-    fill(&store, 0..200);
-    push_out_of_the_tail_cache(&store);
-    let read_all = || {
-        (0..QUEUES as u32).try_for_each(|queue| {
-            let mut entries = Vec::new();
-            store.queue("T", queue).unwrap().entries(0, 50, true, &mut entries).unwrap();
-            store.read_entries(&entries, false, &mut Vec::new())
-        })
-    };
-    for is_cached in [false, true] {
-        read_all().unwrap();
-        disk.begin(Fault::ColdReads);
-        assert_eq!(read_all().is_ok(), is_cached);
-        disk.heal();
+        let (counts, delivered) = backlog.pull(&store);
+        assert_eq!((counts.reads, counts.prefetches, counts.waits), (1 + runs, 0, 0), "gap {gap}");
+        assert_eq!(counts.bytes, delivered + PULL * 24, "gap {gap}");
     }
 }
 
 #[test]
-fn cached_blocks_are_invalidated_by_truncation_and_reset() {
+fn a_cold_pull_waits_once_for_its_entries_and_once_for_its_records() {
+    // Hints for dense records would defeat the kernel's readahead. In the last case, each message has its own segment.
+    let cases =
+        [(SEGMENT, 0, 0), (SEGMENT, 8000, 0), (SEGMENT, 40_000, PULL), (42_000, 40_000, 2 * PULL - 1)];
+    for (segment_bytes, gap, prefetches) in cases {
+        let backlog = Backlog::new(segment_bytes, gap);
+        let store = backlog.open();
+        let (counts, _) = backlog.pull(&store);
+        assert_eq!((counts.waits, counts.prefetches, store.disk_waits()), (2, prefetches, 1), "gap {gap}");
+    }
+}
+
+#[test]
+fn a_cold_pull_without_record_checksums_waits_at_most_four_times() {
+    for (segment_bytes, gap) in [(SEGMENT, 0), (SEGMENT, 8000), (SEGMENT, 40_000), (42_000, 40_000)] {
+        let backlog = Backlog::new(segment_bytes, gap);
+        backlog.remove_record_checksums();
+        let store = backlog.open();
+
+        let (counts, _) = backlog.pull(&store);
+        assert!(counts.waits <= 4, "gap {gap}: {counts:?}");
+        assert_eq!(store.opened().scanned, 0);
+        assert!(entries(&store).iter().all(|entry| entry.checksum.is_none()));
+        assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..PULL as u64));
+    }
+}
+
+#[test]
+fn entries_from_before_a_truncation_or_reset_read_nothing_and_report_no_damage() {
     let discard: [fn(&Store); 2] = [|store| _ = store.truncate(0).unwrap(), |store| store.reset(0).unwrap()];
     for discard in discard {
-        let (_, store) = backlog();
+        let store = Backlog::new(SEGMENT, 0).open();
+        let stale = entries(&store);
         discard(&store);
-        fill(&store, 1000..1600);
-        push_out_of_the_tail_cache(&store);
-        (0..QUEUES)
-            .for_each(|queue| assert_eq!(numbers(&store, "T", queue as u32), of_queue(queue, 1000..1600)));
+
+        // The new records have the same sizes and offsets. The last one displaces them from the tail cache.
+        (100..200).for_each(|n| _ = append(&store, "T", 0, &numbered(n, 1024), 1).unwrap());
+        append(&store, "Other", 0, &vec![b'x'; 1 << 20], 1).unwrap();
+
+        assert!(store.read_entries(&stale, true, &mut Vec::new()).is_err());
+        assert_eq!(store.damaged(), []);
+        assert_eq!(numbers(&store, "T", 0), Vec::from_iter(100..200));
     }
 }

@@ -1,12 +1,14 @@
 //! Tests that clients read only up to the confirm offset, and that waiters are notified when it advances.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use store::disk::memory::MemoryDisk;
 use store::{Store, StoreConfig};
 use testkit::random::Random;
 
+use crate::harness::sync_hook::SyncHookDisk;
 use crate::harness::{TAGS_CODE, append, fill, follow, numbered};
 
 const SEGMENT: u64 = 8192;
@@ -108,4 +110,40 @@ fn records_that_replace_truncated_ones_are_not_confirmed() {
     store.reset(0).unwrap();
     fill(&store, 0..1);
     assert_eq!((store.confirmed(), bounds(&store, 0)), (0, (0, 0)));
+}
+
+#[test]
+fn confirming_does_not_wait_for_a_later_append() {
+    let disk = SyncHookDisk::new(MemoryDisk::new(1 << 24));
+    let config = StoreConfig { segment_bytes: SEGMENT, ..StoreConfig::new("/s") };
+    let store = Store::open(config, Arc::new(disk.clone())).unwrap();
+    confirm(&store, 0);
+    let ends = append_alternating(&store, 2);
+
+    // The append that creates the next segment syncs it under the tail lock.
+    let confirming = store.clone();
+    disk.on_next_sync(move || {
+        let (done, is_done) = mpsc::channel();
+        std::thread::spawn(move || done.send(confirm(&confirming, ends[1])));
+        assert_eq!(is_done.recv_timeout(Duration::from_secs(30)).unwrap().len(), 2);
+    });
+    append(&store, "T", 0, &numbered(2, 7500), 1000).unwrap();
+    assert_eq!(bounds(&store, 0), (0, 1));
+}
+
+#[test]
+fn every_record_is_readable_and_notified_once_while_appends_race_with_confirmations() {
+    const MESSAGES: u64 = 3000;
+    let store = open(&MemoryDisk::new(1 << 24));
+    confirm(&store, 0);
+
+    let mut notified = 0;
+    std::thread::scope(|scope| {
+        let appender = scope.spawn(|| fill(&store, 0..MESSAGES));
+        while !appender.is_finished() || store.confirmed() < store.written() {
+            notified += confirm(&store, store.written()).len() as u64;
+            assert_eq!(store.queue("T", 0).map_or(0, |queue| queue.bounds().1), notified);
+        }
+    });
+    assert_eq!(notified, MESSAGES);
 }

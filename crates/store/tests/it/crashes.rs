@@ -246,10 +246,10 @@ fn a_failed_sync_anywhere_stops_the_store() {
         let store = open(&disk);
         fill(&store, 0..30);
         let flushed = store.flushed_offset();
-        // A deletion first seals (11 operations), then writes `dropped.json` and its copy. Those file syncs may fail
+        // A deletion first seals (12 operations), then writes `dropped.json` and its copy. Those file syncs may fail
         // without stopping the store; the directory sync may not.
         if what == "delete" {
-            disk.die_after(19);
+            disk.die_after(20);
         } else {
             disk.begin(Fault::FailedSync);
         }

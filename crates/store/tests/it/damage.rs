@@ -7,7 +7,7 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::{Keep, RetentionPolicy};
 use store::set_aside::Kind;
-use store::{Epoch, QueueStarts, ReadError, Scrub, Store, StoreConfig};
+use store::{Entry, Epoch, QueueStarts, ReadError, Scrub, Store, StoreConfig};
 use testkit::random::Random;
 
 use crate::harness::{append, assert_same, copy_of, fill, follow, numbered, numbers};
@@ -73,6 +73,12 @@ fn repair(store: &Store, from: &Store) {
     }
 }
 
+fn entry_at(store: &Store, offset: u64) -> Entry {
+    let mut found = Vec::new();
+    store.queue("T", 0).unwrap().entries(offset, 1, true, &mut found).unwrap();
+    found[0]
+}
+
 /// Returns the offsets of queue 0 of topic T that are missing from the index or unreadable.
 fn failing(store: &Store) -> Vec<u64> {
     let queue = store.queue("T", 0).unwrap();
@@ -136,6 +142,54 @@ fn unrepairable_messages_are_reported_and_later_ones_remain() {
         assert_eq!((store.written(), store.queue("T", 0).unwrap().next()), (master.written(), MESSAGES));
         // Only damage in unindexed data removes messages from the queue.
         assert_eq!(store.is_unclean(), record == 85);
+    }
+}
+
+#[test]
+fn a_damaged_block_withholds_only_the_record_that_is_damaged() {
+    let (master, _, intact_disk) = replicas();
+    let entry = entry_at(&master, 5);
+    for has_block_checksums in [true, false] {
+        // The size, the queue offset, the store time, the body and the properties.
+        for at in [3, 25, 60, 200, u64::from(entry.size) - 2] {
+            let disk = copy_of(&intact_disk);
+            if !has_block_checksums {
+                disk.remove(Path::new("/s/checksums/00000000000000000000.log")).unwrap();
+            }
+            flip(&disk, &segment(0), entry.physical + at);
+            let store = open(&disk);
+
+            let entries = Vec::from_iter((0..20).map(|offset| entry_at(&store, offset)));
+            let mut records = Vec::new();
+            assert_eq!(store.read_until_damage(&entries, &mut records).unwrap(), 5, "byte {at}");
+            assert_eq!(records, master.read_verified(0..entry.physical).unwrap());
+            assert_eq!(failing(&store), [5], "byte {at}");
+            if has_block_checksums {
+                let is_readable = [4, 5, 6].map(|offset| store.read_record(entries[offset].physical).is_ok());
+                assert_eq!(is_readable, [true, false, true], "byte {at}");
+            }
+            assert_eq!(Vec::from_iter(store.unreadable(9).into_iter().flat_map(|run| run.offsets)), [5]);
+
+            repair(&store, &master);
+            assert_eq!(failing(&store), [0; 0], "byte {at}");
+        }
+    }
+}
+
+#[test]
+fn a_rebuilt_index_takes_record_checksums_only_from_verified_blocks() {
+    let (master, _, disk) = replicas();
+    files(&disk, "/s/index").iter().for_each(|path| disk.remove(path).unwrap());
+    disk.remove(Path::new("/s/checksums/00000000000000000000.log")).unwrap();
+
+    let store = open(&disk);
+    for offset in 0..MESSAGES {
+        let appended = entry_at(&master, offset);
+        assert!(appended.checksum.is_some());
+        assert_eq!(
+            entry_at(&store, offset).checksum,
+            appended.checksum.filter(|_| appended.physical >= SEGMENT)
+        );
     }
 }
 

@@ -393,12 +393,12 @@ fn read_log_stops_at_the_segment_end_log_end_and_limit() {
 }
 
 #[test]
-fn a_slave_that_becomes_master_serves_recent_records_from_memory() {
+fn a_slave_caches_nothing_but_its_recent_records_are_no_backlog_after_a_failover() {
     let (master, disk) = (empty().1, FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 26))));
     let slave = open(&disk);
     fill(&master, 0..10);
     follow(&master, &slave, &mut Random::new(1)).unwrap();
-    disk.begin(Fault::FailedRead);
+    assert_eq!(slave.cached_bytes(), 0);
     assert_eq!(content(&slave, "T", 0), content(&master, "T", 0));
     assert!(slave.read_log(0, 100, false, &mut Vec::new()).unwrap().from_memory);
 }

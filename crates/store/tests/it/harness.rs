@@ -1,5 +1,6 @@
 //! Shared helpers for the store tests: appending records, reading queues and comparing stores.
 
+pub mod cached;
 pub mod sync_hook;
 
 use std::collections::BTreeSet;
@@ -75,7 +76,8 @@ pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> 
         assert_eq!((r.topic, r.queue_id as u32), (topic, queue));
         assert_eq!((r.queue_offset as u64, r.physical_offset as u64), (e.queue_offset, e.physical));
         assert!(r.intact());
-        out.push((e, r.body.to_vec()));
+        // The read has verified the checksum. Whether an entry has one depends on when its store last flushed.
+        out.push((Entry { checksum: None, ..e }, r.body.to_vec()));
         at += r.total_size;
     }
     out
