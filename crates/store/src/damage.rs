@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tracing::warn;
 
 use crate::checksums::{BLOCK, Checksum};
-use crate::index::queue::Queue;
+use crate::index::queue::{Entry, Queue};
 use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
@@ -212,6 +212,26 @@ impl Store {
             offsets.end -= 1;
         }
         offsets
+    }
+
+    /// Discards the checksums of a record's blocks if the record's own checksum shows that they were computed over damage,
+    /// as the scrub does after their file was lost. A repair would otherwise keep those bytes. Returns whether it did.
+    pub(crate) fn discard_refuted_checksums(&self, entry: &Entry, record: &[u8]) -> Result<bool, ReadError> {
+        if entry.checksum.is_none() {
+            return Ok(false);
+        }
+        let _no_truncation = self.maintenance.lock();
+        if self.entry_of(record) != Some(*entry) || self.intact_record(entry).is_some() {
+            return Ok(false);
+        }
+
+        let segment = self.segment_of(entry.physical)?;
+        let first = (entry.physical - segment.base) / BLOCK;
+        let count = (entry.end() - segment.base).div_ceil(BLOCK) - first;
+        if let Err(e) = segment.checksums.replace(first, &vec![Checksum::default(); count as usize]) {
+            warn!(at = entry.physical, "discard the block checksums of a damaged record: {e}");
+        }
+        Ok(true)
     }
 
     pub(crate) fn record_damage(&self, range: &Range<u64>) {

@@ -179,15 +179,16 @@ fn write_all(
     // These come last and may fail: on a full disk, only a sealed segment can be deleted.
     let checked = checked_entries(&checksums, sink.at, seed, content.base).filter(|checked| {
         let mut writer = checked.writer();
-        for_each_entry(&content.rows, entries, |entry| writer.put(entry))
-            .and_then(|()| writer.flush())
-            .inspect_err(|e| {
-                tracing::warn!(
-                    base = content.base,
-                    "record checksums not written, reads of this segment verify whole blocks: {e}"
-                )
-            })
-            .is_ok()
+        let written = for_each_entry(&content.rows, entries, |entry| writer.put(entry));
+        let Err(e) = written.and_then(|()| writer.flush()) else { return true };
+
+        tracing::warn!(
+            base = content.base,
+            "record checksums not written, so reads verify whole blocks: {e}"
+        );
+        // Free the space of the partial copy. If that fails, it goes with the segment.
+        let _ = checked.file.set_len(checked.at);
+        false
     });
 
     Ok(Arc::new(IndexFile {

@@ -56,6 +56,7 @@ impl Store {
 fn dense_range(entries: &[Entry]) -> Option<Range<u64>> {
     let start = entries.iter().map(|entry| entry.physical).min()?;
     let end = entries.iter().map(Entry::end).max()?;
-    let max_len = run_len(entries) as u64 + (entries.len() as u64 - 1) * MAX_DENSE_SPACING;
+    let bytes: u64 = entries.iter().map(|entry| u64::from(entry.size)).sum();
+    let max_len = bytes + (entries.len() as u64 - 1) * MAX_DENSE_SPACING;
     (end - start <= max_len.min(MAX_DENSE_BYTES)).then_some(start..end)
 }

@@ -113,12 +113,16 @@ impl Store {
         segment.file.read_at(&mut size, at - segment.base).ok()?;
         let mut bytes = vec![0; (u32::from_be_bytes(size) as usize).min(self.config.max_record_bytes)];
         segment.file.read_at(&mut bytes, at - segment.base).ok()?;
-        let message::Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
+        self.intact_record(&self.entry_of(&bytes).filter(|entry| entry.physical == at)?)
+    }
 
+    /// Returns the index entry at the queue offset that a record states. Blocks on disk I/O.
+    pub(crate) fn entry_of(&self, record: &[u8]) -> Option<Entry> {
+        let message::Decoded::Record(record) = message::decode(record, record.len()) else { return None };
         let queue = self.queue(record.topic, record.queue_id as u32)?;
         let mut found = Vec::new();
         queue.entries(record.queue_offset as u64, 1, true, &mut found).ok()?;
-        self.intact_record(found.first().filter(|entry| entry.physical == at)?)
+        found.pop()
     }
 
     /// Returns the record at a physical offset, or [`ReadError::WouldBlock`] if it is not in memory.

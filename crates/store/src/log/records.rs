@@ -7,6 +7,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 
 use super::error::{ReadError, index_mismatch};
+use crate::checksums::BLOCK;
 use crate::index::queue::Entry;
 use crate::item::{Item, parse_item};
 use crate::segment::Segment;
@@ -121,6 +122,8 @@ impl Store {
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock && !reading.wait => {
                     return Err(ReadError::WouldBlock);
                 }
+                // Each read of a bad sector can take seconds, so the run is not tried again.
+                Err(_) if run.len() > 1 => return self.read_singly(run.len(), reading),
                 // The blocks tell a bad sector from a failed disk.
                 read => read.unwrap_or(0),
             };
@@ -132,32 +135,37 @@ impl Store {
         Ok(())
     }
 
+    #[cold]
+    fn read_singly(&self, count: usize, reading: &mut Reading<'_>) -> Result<(), ReadError> {
+        for _ in 0..count {
+            self.read_rest(&mut Reading { rest: &reading.rest[..1], wait: reading.wait, out: reading.out })?;
+            reading.advance(1);
+        }
+        Ok(())
+    }
+
     /// Reads a run with the blocks that hold it. Waits for their repair if they are damaged.
     #[cold]
     fn read_by_blocks(&self, run: &[Entry], reading: &mut Reading<'_>) -> Result<(), ReadError> {
-        let begin = reading.out.len();
-        self.read_file(run[0].physical, run_len(run), reading.wait, reading.out)?;
+        let mut bytes = Vec::new();
+        self.read_file(run[0].physical, run_len(run), reading.wait, &mut bytes)?;
 
-        let mut at = begin;
         for entry in run {
-            let record = &reading.out[at..][..entry.size as usize];
-            self.check_record(entry, record).inspect_err(|_| reading.out.truncate(at))?;
-            at += entry.size as usize;
+            let record = &bytes[(entry.physical - run[0].physical) as usize..][..entry.size as usize];
+            self.check_record(entry, record, reading.wait)?;
+            reading.out.extend_from_slice(record);
             reading.advance(1);
         }
         Ok(())
     }
 
     /// Checks a record whose blocks showed no damage. They may have no checksums yet, as in a store of an older release.
-    fn check_record(&self, entry: &Entry, record: &[u8]) -> Result<(), ReadError> {
-        if entry.checksum.is_none() {
-            check_entry(entry, record)?;
-        }
-
+    fn check_record(&self, entry: &Entry, record: &[u8], wait: bool) -> Result<(), ReadError> {
         let may_be_unverified = entry.physical < self.damage.unverified_end.load(Ordering::Relaxed);
         let is_intact = match entry.checksum {
             Some(checksum) => is_record_of(entry, record) && checksum.matches(record),
             None => {
+                check_entry(entry, record)?;
                 !may_be_unverified
                     || matches!(parse_item(record, entry.physical, record.len()), Item::Record(_))
             }
@@ -165,7 +173,12 @@ impl Store {
         if is_intact {
             return Ok(());
         }
-        if !may_be_unverified {
+        if !wait {
+            return Err(ReadError::WouldBlock);
+        }
+
+        let is_damaged = self.discard_refuted_checksums(entry, record)? || may_be_unverified;
+        if !is_damaged {
             // A truncation has replaced the record since the entry was looked up.
             return Err(index_mismatch(entry.physical));
         }
@@ -194,19 +207,23 @@ fn copy_cached(bytes: &[u8], reading: &mut Reading<'_>) -> Result<(), ReadError>
     Ok(())
 }
 
-/// Returns the first entry, and those whose records follow without a gap up to `end` and are verified in the same way.
+/// Returns the leading entries whose records one read fetches, up to the physical offset `end`; at least the first one.
 pub(super) fn leading_run(entries: &[Entry], end: u64) -> &[Entry] {
+    let has_checksums = entries[0].checksum.is_some();
+    // A gap costs nothing if it is within blocks that are read anyway.
+    let max_gap = if has_checksums { 0 } else { BLOCK - 1 };
+
     let continues = |[entry, next]: &&[Entry; 2]| {
-        next.physical == entry.end()
+        next.physical.checked_sub(entry.end()).is_some_and(|gap| gap <= max_gap)
             && next.end() <= end
-            && next.checksum.is_some() == entry.checksum.is_some()
+            && next.checksum.is_some() == has_checksums
     };
     &entries[..1 + entries.array_windows().take_while(continues).count()]
 }
 
-/// Returns the size of all records of a run.
+/// Returns the distance from the start of a run to its end.
 pub(super) fn run_len(run: &[Entry]) -> usize {
-    run.iter().map(|entry| entry.size as usize).sum()
+    (run[run.len() - 1].end() - run[0].physical) as usize
 }
 
 /// Appends the leading records of a run that match their checksums, and returns their number.

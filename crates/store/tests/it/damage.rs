@@ -177,6 +177,32 @@ fn a_damaged_block_withholds_only_the_record_that_is_damaged() {
 }
 
 #[test]
+fn damage_that_new_block_checksums_cover_is_found_by_the_record_checksum_and_repaired() {
+    let (master, master_disk, disk) = replicas();
+    disk.remove(Path::new("/s/checksums/00000000000000000000.log")).unwrap();
+    flip(&disk, &segment(0), entry_at(&master, 5).end() - 2);
+    let store = open(&disk);
+    scrub(&store);
+
+    assert_eq!(failing(&store), [5]);
+    repair(&store, &master);
+    assert_same((&master, &master_disk), (&store, &disk));
+}
+
+#[test]
+fn a_read_of_adjacent_records_ends_before_a_bad_sector() {
+    let (master, _, disk) = replicas();
+    disk.break_sector(&segment(0), 4096);
+    let store = open(&disk);
+
+    let entries = Vec::from_iter((0..20).map(|offset| entry_at(&store, offset)));
+    let before = entries.partition_point(|entry| entry.end() <= 4096);
+    assert_eq!(store.read_until_damage(&entries, &mut Vec::new()).unwrap(), before);
+    repair(&store, &master);
+    assert_eq!(store.read_until_damage(&entries, &mut Vec::new()).unwrap(), 20);
+}
+
+#[test]
 fn a_rebuilt_index_takes_record_checksums_only_from_verified_blocks() {
     let (master, _, disk) = replicas();
     files(&disk, "/s/index").iter().for_each(|path| disk.remove(path).unwrap());
