@@ -58,7 +58,9 @@ fix: ## formats, and applies clippy's suggestions
 
 bench: ## the benchmarks with their report; fails if an instruction count exceeds its threshold
 	@tests/setup run
-	cargo run --release --bin gantry -- bench all --check crates/bench/bars.json
+	cargo build --release --package broker
+	cargo run --release --bin gantry -- bench all --check crates/bench/bars.json \
+	  --servers $(or $(CARGO_TARGET_DIR),target)/release
 
 e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_KEEP=1 leaves it up
 	@tests/kube/kube can

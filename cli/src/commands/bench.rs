@@ -14,11 +14,12 @@ use crate::{exit, target};
 
 /// Benchmarks a running cluster, or compares a broker with a minimal mock
 ///
-/// In a comparison, servers run on CPU 0 and the load on the last CPU. Every scenario is measured in pairs of runs that
-/// alternate between Gantry and the mock, each with new files. Compare the ratios: absolute numbers differ between machines.
+/// Every scenario is measured in pairs of runs that alternate between Gantry and a baseline. The usual baseline is the
+/// mock, which does only the unavoidable work. Compare the ratios: absolute numbers differ between machines.
 #[derive(Args)]
 #[command(after_help = "Examples:
   gantry bench cluster --rate 5000
+  gantry bench send drain --servers target/release
   gantry bench a b --pairs 3")]
 pub struct Arguments {
     #[command(flatten)]

@@ -3,6 +3,7 @@
 
 mod administration;
 mod archive_commands;
+mod costs;
 mod data_path;
 mod edits;
 mod first_minute;

@@ -64,7 +64,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<Access> {
     println!("\naccess, with {}", sends.describe());
     let run = |security| pairs::run(Side::Gantry, &Scenario { security, ..sends.clone() }, env, options);
     let round = |_| Ok(Round { plain: run(Security::default())?, tls: run(TLS)?, acl: run(ACL)? });
-    let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let rounds = (0..options.pairs()).map(round).collect::<Result<_>>()?;
     let start = |ack, security| Server::start(Side::Gantry, ack, &Environment { security, ..env.clone() });
 
     let server = start(Ack::Written, TLS)?;

@@ -2,7 +2,6 @@
 //! effect on the master's send latency. There is no threshold, because the results depend on the disk.
 
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -87,7 +86,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<Vec<CatchUp>> {
 fn measure_one(env: &Environment, options: &Options, throttle_mib: Option<u64>) -> Result<CatchUp> {
     let mut group = Group::start(env)?;
     group.catch_up_bytes_per_second = throttle_mib.map(|mib| mib * MIB);
-    let mut master = group.start_master(Ack::Written, Command::new(&env.program))?;
+    let mut master = group.start_master(Ack::Written, env.broker_command())?;
     let address = group.master_address();
     create_topic(address)?;
     let messages = options.message_format();

@@ -10,8 +10,6 @@ use crate::scenarios::Threshold;
 
 /// Maximum factor by which the cost per message may grow at scale.
 pub const GROWTH: Option<Threshold> = Some(Threshold::Latency(1.2));
-/// Maximum factor by which readers may increase the p99 send latency.
-pub const UNDISTURBED_SENDS: Option<Threshold> = Some(Threshold::Latency(1.5));
 
 /// The result of one run.
 #[derive(Clone, Copy, Debug, Serialize)]

@@ -170,12 +170,16 @@ fn profile(env: &Environment, operation: Operation) -> String {
 
 fn count(env: &Environment, operation: Operation, repeats: u64) -> Result<f64> {
     let security = Security { tls: false, user: operation == Operation::SignedSend };
-    let mut command = Command::new("valgrind");
-    command.args(["--tool=callgrind", &format!("--callgrind-out-file={}", profile(env, operation))]);
-    // Valgrind hides the CPU's SHA instructions, and their software fallback would be two thirds of a signed send.
-    command.args(["--toggle-collect=sha1::block_api::compress", "--collect-atstart=yes"]);
+    let mut command = env.broker_command_under(&[
+        "valgrind",
+        "--tool=callgrind",
+        &format!("--callgrind-out-file={}", profile(env, operation)),
+        // Valgrind hides the CPU's SHA instructions, and their software fallback would be two thirds of a signed send.
+        "--toggle-collect=sha1::block_api::compress",
+        "--collect-atstart=yes",
+    ]);
     // Disable the scrub: its work depends on the duration of the run, not on the number of operations.
-    command.arg(&env.program).env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
+    command.env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
     let server = start_gantry(Ack::Written, &Environment { security, ..env.clone() }, command)?;
     operation.run(&server.target, repeats).with_context(|| format!("count a {}", operation.describe()))?;
     let log = server.stop()?;

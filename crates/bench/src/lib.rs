@@ -4,10 +4,11 @@
 //! | Module           | Purpose                                                                    |
 //! |------------------|----------------------------------------------------------------------------|
 //! | [`options`]      | the command line of `gantry bench`                                         |
-//! | [`scenarios`]    | the scenarios and their performance thresholds                             |
+//! | [`costs`]        | CPU time, file reads and waits per request, compared with the floor        |
+//! | [`scenarios`]    | the timed scenarios `a` to `e`                                             |
 //! | [`pairs`]        | alternating runs of Gantry and the mock, one server at a time               |
 //! | [`load`]         | the generator: closed loop, windows, coalesced writes                      |
-//! | [`mock`]         | the mock broker                                                            |
+//! | [`mock`]         | the mock broker, which is the floor                                        |
 //! | [`servers`]      | servers as processes: pinned, ready, stopped, their files removed          |
 //! | [`catchup`]      | send latency while a slave catches up (no threshold)                       |
 //! | [`topics`]       | send and startup cost with 10,000 topics and 1,000 groups                  |
@@ -27,12 +28,14 @@ pub mod access;
 pub mod catchup;
 pub mod cluster;
 pub mod comparison;
+pub mod costs;
 pub mod cpu;
 pub mod instructions;
 pub mod limits;
 pub mod load;
 pub mod mock;
 pub mod options;
+mod page_cache;
 pub mod pairs;
 pub mod procfs;
 pub mod report;
@@ -54,21 +57,25 @@ use servers::Environment;
 /// Fails if a server cannot be started or measured, or if a threshold is missed with `--check`.
 pub fn run(options: &Options) -> Result<()> {
     match &options.hidden {
-        Some(Hidden::Mock { data, ack }) => return mock::run(data, *ack),
+        Some(Hidden::Mock(arguments)) => return mock::run(arguments),
+        Some(Hidden::Exec { program, arguments }) => return servers::exec(program, arguments),
         Some(Hidden::MockReplica { data, leader }) => return mock::run_replica(data, *leader),
         None => {}
     }
-    let env = Environment::new(&options.data)?;
+    let env = Environment::new(&options.data, options.servers.as_deref())?;
     let names = options.names();
     let mut report = Report::new(options);
     println!("{}", report.headline());
-    // The load, and everything that this process does, stays off the servers' CPU.
+    // This process stays off the servers' CPU, unless a benchmark moves it there.
     cpu::pin(env.load_cpu)?;
     if names.contains(&Benchmark::Limits) {
         let cpus = limits::Cpus { server: env.server_cpu, load: env.load_cpu };
         let directory = env.fresh_directory("limits")?;
         report.add_limits(limits::measure(cpus, &directory)?);
         std::fs::remove_dir(&directory).context("remove the directory of the limits benchmark")?;
+    }
+    for case in costs::chosen(&names, options) {
+        report.add_cost(case.measure(&env, options).with_context(|| format!("measure {}", case.id))?);
     }
     for scenario in Scenario::chosen(&names, options) {
         let pairs = pairs::measure(&scenario, &env, options)

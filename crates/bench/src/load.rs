@@ -2,6 +2,7 @@
 //! or at a fixed rate. It works on Remoting frames and is independent of the server implementation.
 
 mod connection;
+mod lockstep;
 mod pace;
 mod pop;
 mod pull;
@@ -18,9 +19,10 @@ use protocol::codes::ResponseCode;
 use protocol::frame::FrameView;
 
 pub use connection::{Connection, Slot};
+pub use lockstep::{Delivered, Lockstep};
 pub use pace::Pace;
 pub use pop::Popper;
-pub use pull::{Puller, pull_header};
+pub use pull::{BATCH, Puller, pull_header};
 pub use read::GroupConsumer;
 pub use send::{Messages, Sender, send_header};
 pub use target::{Stream, Target};

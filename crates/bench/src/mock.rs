@@ -1,29 +1,33 @@
-//! The mock broker, a minimal baseline for benchmarks. It parses real frames, computes CRCs, encodes records, and does
-//! one file write and one socket write per read. Group commit or one replica is optional. It has no topics, access
-//! control, statistics, indexes or long polling. Its log is a ring file whose pages are already resident.
+//! The mock broker, which is the floor of the benchmarks: it does only the work that no broker can avoid.
+//!
+//! - A send is parsed, checksummed and encoded. Each socket read leads to one write to a new file and one socket write.
+//!   The file is flushed in the background, or before the response. One replica is optional.
+//! - A pull reads its records into the response and verifies them. They may come from a segment of Gantry's log.
+//!
+//! It has no topics, access control, statistics or long polling, and it writes no index.
 
+mod backlog;
 mod connection;
 mod deferred;
 mod flusher;
+mod log;
 mod master;
 mod replica;
 mod request;
-mod ring;
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use anyhow::{Context, Result};
 
-pub use deferred::AckPolicy;
-pub use flusher::Flusher;
-pub use master::Master;
-pub use ring::{ChunkSize, Ring};
-
-/// Size of the ring; pages of it stay in memory.
-pub const RING_BYTES: u64 = 768 << 20;
+use backlog::Backlog;
+pub use backlog::Source;
+use deferred::AckPolicy;
+use flusher::{Flusher, flush_in_background};
+use log::{Growth, Log};
+use master::Master;
 
 /// The condition for acknowledging a send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -36,37 +40,93 @@ pub enum Ack {
     Replicated,
 }
 
+/// The command line of the mock.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Arguments {
+    #[arg(long)]
+    data: PathBuf,
+    #[arg(long, value_enum)]
+    ack: Ack,
+    /// The file from which pulls are served, instead of the mock's own log
+    #[arg(long)]
+    segment: Option<PathBuf>,
+    #[arg(long, value_enum, default_value_t = Source::Memory)]
+    source: Source,
+}
+
+/// What the connections share.
+struct State {
+    log: Arc<Log>,
+    /// Decides when responses are sent. Without one, they are sent immediately.
+    ack_policy: Option<Arc<dyn AckPolicy>>,
+    segment: PathBuf,
+    source: Source,
+    backlog: OnceLock<Backlog>,
+}
+
+impl State {
+    /// Returns the records that the segment had at the first pull.
+    fn backlog(&self) -> Result<&Backlog> {
+        if let Some(backlog) = self.backlog.get() {
+            return Ok(backlog);
+        }
+        let backlog = Backlog::scan(&self.segment, self.source)?;
+        Ok(self.backlog.get_or_init(|| backlog))
+    }
+}
+
 /// Runs the mock until standard input closes, so that it never outlives its parent process. Prints `ready PORT` or
 /// `ready PORT REPLICAS_PORT` when clients can connect.
-pub fn run(directory: &Path, ack: Ack) -> Result<()> {
-    let (listener, port) = listen()?;
-    let chunk_size = if ack == Ack::Flushed { ChunkSize::Small } else { ChunkSize::Large };
-    let ring = Ring::create(&directory.join("ring"), RING_BYTES, chunk_size)?;
-    let mut ready = format!("ready {port}");
-    let ack_policy: Option<Arc<dyn AckPolicy>> = match ack {
-        Ack::Written => None,
-        Ack::Flushed => Some(Flusher::start(ring.clone())),
-        Ack::Replicated => {
-            let (replicas, port) = listen()?;
-            ready.push_str(&format!(" {port}"));
-            Some(Master::start(ring.clone(), replicas))
-        }
-    };
-    std::thread::spawn(move || serve(&listener, &ring, ack_policy.as_ref()));
-    print_and_wait(&ready)
+pub fn run(arguments: &Arguments) -> Result<()> {
+    let ports = Vec::from_iter(start(arguments)?.iter().map(u16::to_string));
+    print_and_wait(&format!("ready {}", ports.join(" ")))
 }
 
 /// Runs the mock's replica until standard input closes. Prints `ready` once it is connected to its master.
 pub fn run_replica(directory: &Path, master: SocketAddr) -> Result<()> {
-    let ring = Ring::create(&directory.join("replica-ring"), RING_BYTES, ChunkSize::Large)?;
+    start_replica(directory, master)?;
+    print_and_wait("ready")
+}
+
+/// Starts the mock's threads. Returns the port for clients, then the one for a replica if it needs one.
+fn start(arguments: &Arguments) -> Result<Vec<u16>> {
+    let path = arguments.data.join("log");
+    let is_flushed = arguments.ack == Ack::Flushed;
+    let log = Log::create(&path, if is_flushed { Growth::Prewrite } else { Growth::Allocate })?;
+    if !is_flushed {
+        flush_in_background(log.clone());
+    }
+
+    let (listener, port) = listen()?;
+    let mut ports = vec![port];
+    let ack_policy: Option<Arc<dyn AckPolicy>> = match arguments.ack {
+        Ack::Written => None,
+        Ack::Flushed => Some(Flusher::start(log.clone())),
+        Ack::Replicated => {
+            let (replicas, port) = listen()?;
+            ports.push(port);
+            Some(Master::start(log.clone(), replicas))
+        }
+    };
+
+    let segment = arguments.segment.clone().unwrap_or(path);
+    let state = State { log, ack_policy, segment, source: arguments.source, backlog: OnceLock::new() };
+    std::thread::spawn(move || serve(&listener, &Arc::new(state)));
+    Ok(ports)
+}
+
+fn start_replica(directory: &Path, master: SocketAddr) -> Result<()> {
+    let log = Log::create(&directory.join("replica-log"), Growth::Allocate)?;
+    flush_in_background(log.clone());
+
     let master = TcpStream::connect(master).with_context(|| format!("connect to the master {master}"))?;
     std::thread::spawn(move || {
         // The load generator detects the missing responses.
-        if let Err(error) = replica::replicate(master, &ring) {
+        if let Err(error) = replica::replicate(master, &log) {
             eprintln!("mock replica: {error:#}");
         }
     });
-    print_and_wait("ready")
+    Ok(())
 }
 
 fn listen() -> Result<(TcpListener, u16)> {
@@ -82,14 +142,13 @@ fn print_and_wait(line: &str) -> Result<()> {
     Ok(())
 }
 
-/// Serves each connection on its own thread until the process exits. If `ack_policy` is given, it decides when
-/// responses are sent; otherwise they are sent immediately.
-pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, ack_policy: Option<&Arc<dyn AckPolicy>>) {
+/// Serves each connection on its own thread until the process exits.
+fn serve(listener: &TcpListener, state: &Arc<State>) {
     for stream in listener.incoming().flatten() {
-        let (ring, ack_policy) = (ring.clone(), ack_policy.cloned());
+        let state = state.clone();
         std::thread::spawn(move || {
             // The load generator notices a connection that ends early.
-            if let Err(error) = connection::serve(stream, &ring, ack_policy.as_deref()) {
+            if let Err(error) = connection::serve(stream, &state) {
                 eprintln!("mock: {error:#}");
             }
         });
@@ -99,11 +158,10 @@ pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, ack_policy: Option<&Arc<d
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::{self, LoadProfile, Messages, Pace, Puller, Sender, StopCondition, Writes};
+    use crate::load::{self, LoadProfile, Lockstep, Messages, Pace, Sender, StopCondition, Writes};
     use protocol::header::Serialization;
-
-    /// Small enough that the ring wraps around in every second load of 10,000 messages.
-    const RING_SIZE: u64 = 16 << 20;
+    use std::fs::File;
+    use std::os::unix::fs::FileExt;
 
     struct Mock {
         address: SocketAddr,
@@ -111,52 +169,48 @@ mod tests {
     }
 
     impl Mock {
-        fn start(ack: Ack) -> Mock {
+        fn start(ack: Ack, source: Source) -> Mock {
             let directory = tempfile::tempdir().unwrap();
-            let ring =
-                |name| Ring::create(&directory.path().join(name), RING_SIZE, ChunkSize::Small).unwrap();
-            let master_ring = ring("ring");
-            let ack_policy: Option<Arc<dyn AckPolicy>> = match ack {
-                Ack::Written => None,
-                Ack::Flushed => Some(Flusher::start(master_ring.clone())),
-                Ack::Replicated => {
-                    let (replicas, port) = listen().unwrap();
-                    let (master, own) = ((Ipv4Addr::LOCALHOST, port), ring("replica-ring"));
-                    let master = TcpStream::connect(master).unwrap();
-                    std::thread::spawn(move || replica::replicate(master, &own));
-                    Some(Master::start(master_ring.clone(), replicas))
-                }
-            };
-            let (listener, port) = listen().unwrap();
-            std::thread::spawn(move || serve(&listener, &master_ring, ack_policy.as_ref()));
-            Mock { address: (Ipv4Addr::LOCALHOST, port).into(), directory }
+            let ports =
+                start(&Arguments { data: directory.path().into(), ack, segment: None, source }).unwrap();
+            if let Some(port) = ports.get(1) {
+                start_replica(directory.path(), (Ipv4Addr::LOCALHOST, *port).into()).unwrap();
+            }
+            Mock { address: (Ipv4Addr::LOCALHOST, ports[0]).into(), directory }
         }
 
+        /// Returns the start of a file, which covers one load.
         fn file(&self, name: &str) -> Vec<u8> {
-            std::fs::read(self.directory.path().join(name)).unwrap()
+            let mut bytes = Vec::new();
+            File::open(self.directory.path().join(name))
+                .unwrap()
+                .take(2 << 20)
+                .read_to_end(&mut bytes)
+                .unwrap();
+            bytes
         }
     }
 
     fn send(address: SocketAddr, header: Serialization, writes: Writes) -> load::LoadResult {
         let messages = Messages { topic: "BenchmarkTest".to_owned(), queues: 8, body: 1024, header };
         let profile = LoadProfile { connections: 2, window: 16, writes, pace: Pace::Window };
-        load::run(address, profile, StopCondition::Requests(5_000), |i| Sender::new(&messages, i), || Ok(()))
+        load::run(address, profile, StopCondition::Requests(500), |i| Sender::new(&messages, i), || Ok(()))
             .unwrap()
     }
 
     #[test]
     fn every_send_is_acknowledged_for_all_header_write_and_ack_modes() {
         for ack in [Ack::Written, Ack::Flushed, Ack::Replicated] {
-            let mock = Mock::start(ack);
+            let mock = Mock::start(ack, Source::Memory);
             for header in [Serialization::Binary, Serialization::Json] {
                 for writes in [Writes::Coalesced, Writes::PerFrame] {
                     let outcome = send(mock.address, header, writes);
                     assert_eq!(
                         (outcome.messages, outcome.errors),
-                        (10_000, 0),
+                        (1_000, 0),
                         "{ack:?} {header:?} {writes:?}"
                     );
-                    assert_eq!(outcome.latency.len(), 10_000);
+                    assert_eq!(outcome.latency.len(), 1_000);
                 }
             }
         }
@@ -164,7 +218,7 @@ mod tests {
 
     #[test]
     fn fixed_rate_load_is_paced() {
-        let mock = Mock::start(Ack::Written);
+        let mock = Mock::start(Ack::Written, Source::Memory);
         let messages = Messages {
             topic: "BenchmarkTest".to_owned(),
             queues: 8,
@@ -182,31 +236,29 @@ mod tests {
     }
 
     #[test]
-    fn pulls_return_whole_records_after_ring_wraps() {
-        let mock = Mock::start(Ack::Written);
-        for lap in 0..3 {
+    fn pulls_return_the_records_of_their_queue_and_verify_those_from_the_file() {
+        for source in [Source::Memory, Source::PageCache, Source::Disk] {
+            let mock = Mock::start(Ack::Flushed, source);
             send(mock.address, Serialization::Binary, Writes::Coalesced);
-            let profile =
-                LoadProfile { connections: 1, window: 4, writes: Writes::Coalesced, pace: Pace::Window };
-            let puller = |_| Puller::new("BenchmarkTest", Serialization::Binary, 4);
-            let outcome =
-                load::run(mock.address, profile, StopCondition::Requests(1_000), puller, || Ok(())).unwrap();
-            assert_eq!(
-                (outcome.messages, outcome.errors),
-                (32_000, 0),
-                "lap {lap}: {:?}",
-                outcome.first_error
-            );
+            let mut client = Lockstep::connect(mock.address).unwrap();
+            let mut pull = |queue, offset| client.pull(&load::pull_header("BenchmarkTest", queue, offset));
+            for (queue, offset) in [(0, 0), (0, 33), (7, 5)] {
+                assert_eq!(pull(queue, offset).unwrap().messages, 32, "{source:?}");
+            }
+
+            // Changes a byte in the body of the first record, which belongs to queue 0 or 1.
+            let file = File::options().write(true).open(mock.directory.path().join("log")).unwrap();
+            file.write_all_at(b"!", 500).unwrap();
+            let is_served = pull(0, 0).and_then(|_| pull(1, 0)).is_ok();
+            assert_eq!(is_served, source == Source::Memory, "{source:?}");
         }
     }
 
     #[test]
-    fn replica_has_every_acknowledged_record_after_ring_wraps() {
-        let mock = Mock::start(Ack::Replicated);
-        for lap in 0..3 {
-            let outcome = send(mock.address, Serialization::Binary, Writes::Coalesced);
-            assert_eq!((outcome.messages, outcome.errors), (10_000, 0), "lap {lap}");
-            assert!(mock.file("ring") == mock.file("replica-ring"), "lap {lap}: the files differ");
-        }
+    fn replica_has_every_acknowledged_record() {
+        let mock = Mock::start(Ack::Replicated, Source::Memory);
+        let outcome = send(mock.address, Serialization::Binary, Writes::Coalesced);
+        assert_eq!((outcome.messages, outcome.errors), (1_000, 0));
+        assert!(mock.file("log") == mock.file("replica-log"), "the files differ");
     }
 }

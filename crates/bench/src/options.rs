@@ -1,37 +1,46 @@
 //! The command line of `gantry bench`.
 
+use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
 use protocol::header::Serialization;
 
 use crate::catchup::CatchUpOptions;
 use crate::load::Messages;
-use crate::mock::Ack;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::Security;
+use crate::{costs, mock, scenarios};
 
 /// Benchmark a running cluster, or compare a broker with a minimal mock.
 ///
-/// Servers run on CPU 0, the load on the last CPU. Every scenario is measured in pairs of runs that alternate between
-/// Gantry and the mock, each with new files. Compare the ratios: absolute numbers are not comparable between machines.
+/// Every scenario is measured in pairs of runs that alternate between Gantry and a baseline. The usual baseline is the
+/// mock, which does only the unavoidable work. Compare the ratios: absolute numbers differ between machines.
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Options {
     /// What to measure; `all` if nothing is named
     #[arg(value_enum)]
     pub names: Vec<Benchmark>,
-    /// For a to e: only these of their scenarios
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = crate::scenarios::ids())]
+    /// Only these scenarios of `send` to `slave`, and of `a` to `e`
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = PossibleValuesParser::new([&costs::ids()[..], &scenarios::ids()].concat()))]
     pub only: Vec<String>,
     /// Baseline to compare Gantry with
     #[arg(long, value_enum, default_value_t = Against::Mock)]
     pub against: Against,
-    /// Number of pairs of runs
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
-    pub pairs: u32,
+    /// Directory with the `gantry-broker` to measure, instead of the broker within this program
+    #[arg(long, value_name = "DIR")]
+    pub servers: Option<PathBuf>,
+    /// Number of pairs of runs; by default 9 for `send` to `slave`, and otherwise 5
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub pairs: Option<u32>,
+    /// For `send` to `slave`: messages that a drain reads; the other runs grow in proportion. All use 1 KiB bodies and
+    /// JSON headers
+    #[arg(long, default_value_t = 128_000, value_parser = clap::value_parser!(u32).range(1_024..=640_000))]
+    pub size: u32,
     /// Measured seconds of each run
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub secs: u64,
@@ -84,6 +93,16 @@ pub struct Options {
 pub enum Benchmark {
     /// Everything but `backlog`
     All,
+    /// CPU time of sends and their time under the tail lock: 1 and 7 frames per write
+    Send,
+    /// CPU time and file reads of pulls: six layouts of the log, and large pulls
+    Drain,
+    /// Disk waits of a consumer that catches up on 8 of 1,000 queues, and sends on its connection
+    Lagging,
+    /// CPU time with eight worker threads, compared with one
+    Workers,
+    /// CPU time of a slave, also with TLS
+    Slave,
     /// One synchronous producer
     A,
     /// Sends, async flush: 64 and 256 in flight, and 4 connections with 64 each
@@ -141,12 +160,10 @@ pub enum HeaderEncoding {
 pub enum Hidden {
     /// Runs the mock broker until standard input ends.
     #[command(hide = true)]
-    Mock {
-        #[arg(long)]
-        data: PathBuf,
-        #[arg(long, value_enum)]
-        ack: Ack,
-    },
+    Mock(mock::Arguments),
+    /// Runs a program that ends with the benchmark.
+    #[command(hide = true)]
+    Exec { program: OsString, arguments: Vec<OsString> },
     /// Runs the mock's replica until standard input ends.
     #[command(hide = true)]
     MockReplica {
@@ -166,6 +183,16 @@ impl Options {
         } else {
             self.names.clone()
         }
+    }
+
+    /// Returns the number of pairs of the timed scenarios.
+    pub fn pairs(&self) -> u32 {
+        self.pairs.unwrap_or(5)
+    }
+
+    /// Returns whether `--only` allows a scenario.
+    pub fn includes(&self, id: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|only| only == id)
     }
 
     /// Returns the messages to send to the benchmark topic.

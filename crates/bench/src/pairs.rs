@@ -73,7 +73,7 @@ impl Pair {
 /// are undisturbed, disturbed ones fill up the result.
 pub fn measure(scenario: &Scenario, env: &Environment, options: &Options) -> Result<Vec<Pair>> {
     println!("\n{} broker=cpu{} load=cpu{}", scenario.describe(), env.server_cpu, env.load_cpu);
-    let wanted = options.pairs as usize;
+    let wanted = options.pairs() as usize;
     let (mut good, mut disturbed) = (Vec::new(), Vec::new());
     while good.len() < wanted && good.len() + disturbed.len() < 2 * wanted {
         let gantry = run(Side::Gantry, scenario, env, options)?;
@@ -106,6 +106,14 @@ pub(crate) fn run(side: Side, scenario: &Scenario, env: &Environment, options: &
             let sent = load::run(server.target.clone(), profile, count, sender, || Ok(()))?;
             sent.ensure_no_errors().context("send the messages to be pulled")?;
             let puller = |_| Puller::new(TOPIC, scenario.messages.header, scenario.profile.window);
+            // The mock indexes its log at the first pull.
+            load::run(
+                server.target.clone(),
+                scenario.profile,
+                StopCondition::Requests(1),
+                puller,
+                || Ok(()),
+            )?;
             load::run(server.target.clone(), scenario.profile, stop, puller, &mut read)?
         }
     };

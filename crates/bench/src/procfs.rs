@@ -1,9 +1,10 @@
 //! Reads the resource usage of processes and of the machine from procfs.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Sub;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 /// Clock ticks per second in procfs; the kernel fixed it for user space.
 const USER_HZ: f64 = 100.0;
@@ -43,6 +44,76 @@ pub fn usage(pid: u32) -> Result<Usage> {
         context_switches: context_switches(pid),
         written_bytes: number_after(&io, "write_bytes:").unwrap_or(0),
     })
+}
+
+/// Exact counters of a process, for runs that are too short for the clock ticks of [`Usage`].
+pub struct Counters {
+    threads: BTreeMap<u32, ThreadCounters>,
+    io: String,
+}
+
+#[derive(Clone, Copy, Default)]
+struct ThreadCounters {
+    cpu_ns: u64,
+    sleeps: u64,
+}
+
+/// What a process did between two readings of its [`Counters`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Work {
+    /// User and system time.
+    pub cpu_us: f64,
+    /// Voluntary context switches: waits for the disk, a socket or another thread.
+    pub sleeps: f64,
+    /// System calls that read a file. The kernel does not count `recv`.
+    pub reads: f64,
+    /// System calls that write to a file or an eventfd. The kernel does not count `send`.
+    pub writes: f64,
+    /// Bytes that the reads returned.
+    pub read_bytes: f64,
+    /// Bytes that came from a device.
+    pub device_bytes: f64,
+}
+
+impl Counters {
+    /// Reads the counters of a running process.
+    pub fn read(pid: u32) -> Result<Self> {
+        let of_thread = |task: fs::DirEntry| {
+            let file = |name| fs::read_to_string(task.path().join(name)).ok();
+            let cpu_ns = file("schedstat")?.split(' ').next()?.parse().ok()?;
+            let sleeps = number_after(&file("status")?, "\nvoluntary_ctxt_switches:")?;
+            Some((task.file_name().to_str()?.parse().ok()?, ThreadCounters { cpu_ns, sleeps }))
+        };
+
+        let tasks =
+            fs::read_dir(format!("/proc/{pid}/task")).with_context(|| format!("list /proc/{pid}/task"))?;
+        let threads = BTreeMap::from_iter(tasks.flatten().filter_map(of_thread));
+        ensure!(!threads.is_empty(), "read /proc/{pid}/schedstat: use a kernel with CONFIG_SCHED_INFO");
+        Ok(Self { threads, io: read(&format!("/proc/{pid}/io"))? })
+    }
+
+    /// Returns the work since an earlier reading. It omits the time and sleeps of threads that have ended meanwhile;
+    /// the broker ends a thread only after it has been idle for longer than a run.
+    pub fn since(&self, earlier: &Counters) -> Result<Work> {
+        let io = |key| -> Result<f64> {
+            let both = number_after(&self.io, key).zip(number_after(&earlier.io, key));
+            both.map(|(now, before)| (now - before) as f64).with_context(|| format!("find {key} in procfs"))
+        };
+        let mut work = Work {
+            reads: io("syscr:")?,
+            writes: io("syscw:")?,
+            read_bytes: io("rchar:")?,
+            device_bytes: io("read_bytes:")?,
+            ..Work::default()
+        };
+
+        for (id, now) in &self.threads {
+            let before = earlier.threads.get(id).copied().unwrap_or_default();
+            work.cpu_us += now.cpu_ns.saturating_sub(before.cpu_ns) as f64 / 1e3;
+            work.sleeps += now.sleeps.saturating_sub(before.sleeps) as f64;
+        }
+        Ok(work)
+    }
 }
 
 /// Returns the current and peak resident memory of a process, in bytes.

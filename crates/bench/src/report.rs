@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::access::Access;
 use crate::catchup::CatchUp;
 use crate::comparison::ScenarioResults;
+use crate::costs::Cost;
 use crate::instructions::{Instructions, Thresholds};
 use crate::limits::Limit;
 use crate::options::Options;
@@ -27,6 +28,9 @@ pub struct Report {
     pairs: u32,
     seconds: u64,
     warm_up_seconds: u64,
+    /// The directory of `--servers`.
+    servers: Option<String>,
+    costs: Vec<Cost>,
     scenarios: Vec<ScenarioReport>,
     catch_ups: Vec<CatchUp>,
     topics: Option<ManyTopics>,
@@ -81,9 +85,10 @@ impl Report {
             machine: procfs::describe_machine(),
             version: env!("CARGO_PKG_VERSION"),
             unix_seconds: client::now_ms() as u64 / 1_000,
-            pairs: options.pairs,
+            pairs: options.pairs(),
             seconds: options.secs,
             warm_up_seconds: options.warm_up,
+            servers: options.servers.as_ref().map(|directory| directory.display().to_string()),
             ..Self::default()
         }
     }
@@ -91,7 +96,8 @@ impl Report {
     /// Returns the header line with the machine and the Gantry version.
     pub fn headline(&self) -> String {
         let debug = if cfg!(debug_assertions) { "; DEBUG BUILD, figures mean nothing" } else { "" };
-        format!("host {}; gantry {}{debug}", self.machine, self.version)
+        let servers = self.servers.as_ref().map(|path| format!("; broker from {path}")).unwrap_or_default();
+        format!("host {}; gantry {}{servers}{debug}", self.machine, self.version)
     }
 
     /// Adds and prints the machine's limits.
@@ -102,6 +108,12 @@ impl Report {
             println!("{:<50}{:>8.2}{p99:>12}{:>14.0}", limit.operation, limit.us, limit.per_second);
         }
         self.limits = limits;
+    }
+
+    /// Adds and prints the cost of a request.
+    pub fn add_cost(&mut self, cost: Cost) {
+        print!("{cost}");
+        self.costs.push(cost);
     }
 
     /// Adds and prints a scenario.

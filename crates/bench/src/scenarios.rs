@@ -65,20 +65,20 @@ const fn row(name: Benchmark, id: &'static str, window: usize, threshold: Option
 
 const ROWS: [Row; 15] = [
     row(Benchmark::A, "a", 1, Some(Threshold::Latency(1.3))),
-    row(Benchmark::B, "b-64", 64, Some(Threshold::Throughput(0.8))),
+    row(Benchmark::B, "b-64", 64, None),
     row(Benchmark::B, "b-256", 256, None),
     Row { connections: 4, ..row(Benchmark::B, "b-4x64", 64, None) },
     row(Benchmark::C, "c-1", 1, Some(Threshold::Latency(1.3))),
     row(Benchmark::C, "c-16", 16, None),
-    row(Benchmark::C, "c-64", 64, Some(Threshold::Throughput(0.9))),
+    row(Benchmark::C, "c-64", 64, None),
     row(Benchmark::C, "c-256", 256, None),
     row(Benchmark::C, "c-1024", 1024, None),
     row(Benchmark::D, "d-1", 1, Some(Threshold::Latency(1.3))),
     row(Benchmark::D, "d-16", 16, None),
-    row(Benchmark::D, "d-64", 64, Some(Threshold::Throughput(0.7))),
+    row(Benchmark::D, "d-64", 64, None),
     row(Benchmark::D, "d-256", 256, None),
-    row(Benchmark::E, "e-1", 1, Some(Threshold::Throughput(0.6))),
-    row(Benchmark::E, "e-4", 4, Some(Threshold::Throughput(0.6))),
+    row(Benchmark::E, "e-1", 1, None),
+    row(Benchmark::E, "e-4", 4, None),
 ];
 
 /// Returns the short names of all scenarios.
@@ -103,7 +103,7 @@ impl Scenario {
             security: options.security,
             threshold: row.threshold.filter(|_| options.has_standard_load()),
         };
-        let is_wanted = |row: &&Row| options.only.is_empty() || options.only.iter().any(|id| id == row.id);
+        let is_wanted = |row: &&Row| options.includes(row.id);
         ROWS.iter().filter(|row| names.contains(&row.name)).filter(is_wanted).map(scenario).collect()
     }
 

@@ -2,7 +2,6 @@
 //! time. Both brokers run at once and receive the load alternately, so that they see the same machine conditions.
 
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
@@ -96,7 +95,7 @@ impl ManyTopics {
 pub fn measure(env: &Environment, options: &Options) -> Result<ManyTopics> {
     let topics = options.topics as usize;
     println!("\ntopics: {topics} of {QUEUES} queues, {} groups", topics.div_ceil(TOPICS_PER_GROUP));
-    let start = |group: &Group<'_>| group.start_master(Ack::Written, Command::new(&env.program));
+    let start = |group: &Group<'_>| group.start_master(Ack::Written, env.broker_command());
     let small = Group::start_in(env, "one-topic")?;
     let small_broker = start(&small)?;
     set_up(small.master_address(), 1)?;
@@ -119,7 +118,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ManyTopics> {
             foreign_cpu: (&UsageSnapshot::take(&pids)? - &before).foreign_cpu,
         })
     };
-    let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let rounds = (0..options.pairs()).map(round).collect::<Result<_>>()?;
     let rss_mib = resident_mib(broker.pid())?;
     let log_gib = servers::log_end(address)? as f64 / f64::from(1 << 30);
     drop((small_broker, small, broker));

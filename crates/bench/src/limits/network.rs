@@ -27,7 +27,7 @@ pub fn measure(cpus: Cpus) -> Result<Vec<Limit>> {
 
 fn ping_pong(cpus: Cpus) -> Result<hdrhistogram::Histogram<u64>> {
     let mut stream = connect_to_echo(cpus.server)?;
-    cpu::pinned_to(cpus.load, || {
+    cpu::pinned_to(&[cpus.load], || {
         let mut response = [0; RESPONSE];
         time_each(|| {
             stream.write_all(&[1; REQUEST])?;
@@ -39,7 +39,7 @@ fn ping_pong(cpus: Cpus) -> Result<hdrhistogram::Histogram<u64>> {
 // Keeps `window` requests in flight, with up to `per_write` of them in one write.
 fn stream(operation: &'static str, window: usize, per_write: usize, cpus: Cpus) -> Result<Limit> {
     let mut stream = connect_to_echo(cpus.server)?;
-    cpu::pinned_to(cpus.load, || {
+    cpu::pinned_to(&[cpus.load], || {
         let requests = vec![1; per_write * REQUEST];
         let mut responses = vec![0; READ_SIZE];
         let (mut free_slots, mut response_bytes) = (window, 0_usize);

@@ -26,7 +26,7 @@ pub fn wake(cpus: Cpus) -> Result<Limit> {
                 }
             }
         });
-        let nanos = cpu::pinned_to(cpus.load, || {
+        let nanos = cpu::pinned_to(&[cpus.load], || {
             time_each(|| {
                 let mine = turn.load(Ordering::Acquire);
                 turn.store(mine + 1, Ordering::Release);

@@ -13,7 +13,7 @@ use super::{LoadProfile, LoadResult, Phase, Stream, Target, Workload, Writes};
 const READ_SIZE: usize = 256 * 1024;
 
 /// The run fails if the server does not respond for this long.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A slot in the window of in-flight requests. A request's opaque id encodes its slot, which is freed when the response
 /// arrives.

@@ -33,6 +33,7 @@ pub struct Sender {
     next: u32,
     topics: usize,
     is_skewed: bool,
+    run_length: usize,
 }
 
 struct Template {
@@ -59,7 +60,18 @@ impl Sender {
     pub fn new(messages: &Messages, seed: usize) -> Self {
         let templates = (0..messages.queues).map(|queue| Template::new(messages, queue)).collect();
         // Connections start far apart in the keys, and at different queues.
-        Self { templates, next: (seed as u32) << 28 | seed as u32, topics: 1, is_skewed: false }
+        Self {
+            templates,
+            next: (seed as u32) << 28 | seed as u32,
+            topics: 1,
+            is_skewed: false,
+            run_length: 1,
+        }
+    }
+
+    /// Sends `run_length` consecutive messages to each queue.
+    pub fn in_runs_of(self, run_length: usize) -> Self {
+        Self { run_length, ..self }
     }
 
     /// Spreads the sends evenly over `topics` topics, whose names end in a six-digit number.
@@ -88,7 +100,7 @@ impl Sender {
 
 impl Workload for Sender {
     fn request(&mut self, slot: Slot, out: &mut Vec<u8>) {
-        let template = &self.templates[self.next as usize % self.templates.len()];
+        let template = &self.templates[self.next as usize / self.run_length % self.templates.len()];
         let topic_end = out.len() + template.topic_end;
         template.write(slot, self.next, out);
         if self.topics > 1 {

@@ -12,22 +12,23 @@ use protocol::frame::{self, CommandHead, Decoded, Decoder, FrameView};
 use protocol::header::{FLAG_RESPONSE, Serialization};
 use protocol::requests::{DecodeExt, NoFields, PullMessage, PullMessageReply, SendMessageReply};
 
-use super::Ring;
-use super::deferred::AckPolicy;
+use super::State;
+use super::backlog::Backlog;
+use super::log::{HOST, RecordOffsets};
 use super::request::{self, Send};
-use super::ring::{HOST, RecordOffsets};
 
 const READ_SIZE: usize = 256 * 1024;
 /// Maximum number of JSON sends per append. Each borrows its fields from a decoder until then.
 const DECODERS: usize = 256;
 
-/// Serves a connection until the client closes it. `ring` is the commit log, a fixed-size file that wraps around.
-pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>) -> Result<()> {
+/// Serves a connection until the client closes it.
+pub fn serve(stream: TcpStream, state: &State) -> Result<()> {
     stream.set_nodelay(true)?;
     let stream = Arc::new(stream);
     let mut input = vec![0; READ_SIZE];
     let mut filled = 0;
     let mut out = Vec::with_capacity(READ_SIZE);
+    let mut pulled = PullResponses::default();
     let mut decoders = Vec::from_iter((0..DECODERS).map(|_| Decoder::default()));
     loop {
         if filled == input.len() {
@@ -39,12 +40,17 @@ pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>)
         }
         filled += read;
         let mut used = 0;
-        while let length @ 1.. = handle_requests(&input[used..filled], &mut decoders, ring, &mut out)? {
-            used += length;
+        while used < filled {
+            match handle_requests(&input[used..filled], &mut decoders, state, &mut out, &mut pulled)? {
+                0 => break,
+                length => used += length,
+            }
         }
         input.copy_within(used..filled, 0);
         filled -= used;
-        match ack_policy {
+
+        (&*stream).write_all(pulled.take()).context("write responses")?;
+        match &state.ack_policy {
             Some(ack_policy) if !out.is_empty() => ack_policy.defer(&stream, std::mem::take(&mut out)),
             _ => {
                 (&*stream).write_all(&out).context("write responses")?;
@@ -54,7 +60,13 @@ pub fn serve(stream: TcpStream, ring: &Ring, ack_policy: Option<&dyn AckPolicy>)
     }
 }
 
-fn handle_requests(input: &[u8], decoders: &mut [Decoder], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
+fn handle_requests(
+    input: &[u8],
+    decoders: &mut [Decoder],
+    state: &State,
+    out: &mut Vec<u8>,
+    pulled: &mut PullResponses,
+) -> Result<usize> {
     let (mut sends, mut decoders) = (Vec::new(), decoders.iter_mut());
     let mut used = 0;
     loop {
@@ -71,7 +83,7 @@ fn handle_requests(input: &[u8], decoders: &mut [Decoder], ring: &Ring, out: &mu
                 used += length;
                 match RequestCode(request.header.code) {
                     RequestCode::SEND_MESSAGE_V2 => sends.push(request::read_any(&request)?),
-                    RequestCode::PULL_MESSAGE => handle_pull(&request, ring, out)?,
+                    RequestCode::PULL_MESSAGE => handle_pull(&request, state.backlog()?, pulled)?,
                     // Other requests, such as topic creation, succeed without doing anything.
                     _ => frame::encode(out, &CommandHead::response(&request.header, 0, None), &NoFields, &[]),
                 }
@@ -80,7 +92,7 @@ fn handle_requests(input: &[u8], decoders: &mut [Decoder], ring: &Ring, out: &mu
     }
     if !sends.is_empty() {
         let mut offsets = Vec::with_capacity(sends.len());
-        ring.append(&sends, &mut offsets)?;
+        state.log.append(&sends, &mut offsets)?;
         for (send, at) in sends.iter().zip(offsets) {
             encode_send_response(send, at, out);
         }
@@ -103,20 +115,47 @@ fn encode_send_response(send: &Send<'_>, at: RecordOffsets, out: &mut Vec<u8>) {
     frame::encode(out, &CommandHead { flag: FLAG_RESPONSE, ..head }, &reply, &[]);
 }
 
-fn handle_pull(request: &FrameView<'_>, ring: &Ring, out: &mut Vec<u8>) -> Result<()> {
+fn handle_pull(request: &FrameView<'_>, backlog: &Backlog, pulled: &mut PullResponses) -> Result<()> {
     let pull = PullMessage::decode(&request.header.ext)?;
-    let count = pull.max_msg_nums.max(0);
+    let selection = backlog.select(&pull)?;
     let reply = PullMessageReply {
         suggest_which_broker_id: 0,
-        next_begin_offset: pull.queue_offset + i64::from(count),
+        next_begin_offset: pull.queue_offset + selection.count() as i64,
         min_offset: 0,
-        max_offset: i64::MAX,
+        max_offset: selection.max_offset,
     };
+
     let head = CommandHead::response(&request.header, ResponseCode::SUCCESS.0, None);
-    let start = frame::begin(out, &head, &reply);
-    ring.read(pull.queue_id, pull.queue_offset, count as u64, out)?;
-    frame::end(out, start);
-    Ok(())
+    backlog.read(&selection, pulled.add(&head, &reply, selection.bytes))
+}
+
+/// Responses to pulls. The buffer keeps its length, so that records are read into it without zeroing it first.
+#[derive(Default)]
+struct PullResponses {
+    buffer: Vec<u8>,
+    filled: usize,
+    header: Vec<u8>,
+}
+
+impl PullResponses {
+    /// Adds a response, and returns its body for the caller to fill.
+    fn add(&mut self, head: &CommandHead<'_>, reply: &PullMessageReply, body_bytes: usize) -> &mut [u8] {
+        self.header.clear();
+        frame::begin(&mut self.header, head, reply);
+
+        let start = self.filled;
+        self.filled += self.header.len() + body_bytes;
+        self.buffer.resize(self.buffer.len().max(self.filled), 0);
+
+        let response = &mut self.buffer[start..self.filled];
+        response[..self.header.len()].copy_from_slice(&self.header);
+        frame::end(response, 0);
+        &mut response[self.header.len()..]
+    }
+
+    fn take(&mut self) -> &[u8] {
+        &self.buffer[..std::mem::take(&mut self.filled)]
+    }
 }
 
 fn unique_key(properties: &[u8]) -> Option<&str> {

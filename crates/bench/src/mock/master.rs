@@ -1,4 +1,4 @@
-//! The master side of the mock broker's replication. Streams the ring to one replica with RocketMQ's classic HA
+//! The master side of the mock broker's replication. Streams the log to one replica with RocketMQ's classic HA
 //! protocol, and sends responses once the replica's reported offset covers their records. The appending thread also
 //! streams all unsent data, because a separate thread would add a wake-up to every send. One other thread reads the
 //! reports and sends the responses.
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
 
-use super::Ring;
+use super::Log;
 use super::deferred::{AckPolicy, DeferredResponses, send};
 
 /// Maximum number of log bytes in one frame.
@@ -22,7 +22,7 @@ const REPORT_SIZE: usize = 8;
 
 /// Defers responses until the replica has their records.
 pub struct Master {
-    ring: Arc<Ring>,
+    log: Arc<Log>,
     link: Mutex<Option<Link>>,
     pending: Mutex<PendingAcks>,
 }
@@ -42,8 +42,8 @@ struct Link {
 
 impl Master {
     /// Starts the thread that serves one replica at a time. It runs until the process exits.
-    pub fn start(ring: Arc<Ring>, listener: TcpListener) -> Arc<Self> {
-        let master = Arc::new(Self { ring, link: Mutex::new(None), pending: Mutex::default() });
+    pub fn start(log: Arc<Log>, listener: TcpListener) -> Arc<Self> {
+        let master = Arc::new(Self { log, link: Mutex::new(None), pending: Mutex::default() });
         let handle = master.clone();
         std::thread::spawn(move || {
             for replica in listener.incoming().flatten() {
@@ -75,7 +75,7 @@ impl Master {
                 if !linked {
                     linked = true;
                     let link = Link { replica: replica.clone(), sent: stored, frame: Vec::new() };
-                    self.link.lock().insert(link).stream(&self.ring)?;
+                    self.link.lock().insert(link).stream(&self.log)?;
                 }
             }
             input.copy_within(whole..filled, 0);
@@ -87,10 +87,10 @@ impl Master {
 impl AckPolicy for Master {
     fn defer(&self, stream: &Arc<TcpStream>, responses: Vec<u8>) {
         let deferred = DeferredResponses { stream: stream.clone(), responses };
-        let covered = self.pending.lock().on_deferred(self.ring.end(), deferred);
+        let covered = self.pending.lock().on_deferred(self.log.end(), deferred);
         send(covered);
         let mut link = self.link.lock();
-        if let Some(Err(error)) = link.as_mut().map(|link| link.stream(&self.ring)) {
+        if let Some(Err(error)) = link.as_mut().map(|link| link.stream(&self.log)) {
             eprintln!("mock: {error:#}");
             *link = None;
         }
@@ -115,12 +115,12 @@ impl PendingAcks {
 }
 
 impl Link {
-    fn stream(&mut self, ring: &Ring) -> Result<()> {
+    fn stream(&mut self, log: &Log) -> Result<()> {
         loop {
             self.frame.clear();
             self.frame.extend_from_slice(&self.sent.to_be_bytes());
             self.frame.extend_from_slice(&[0; HEAD_SIZE - 8]);
-            let count = ring.read_log(self.sent, MAX_BODY, &mut self.frame)?;
+            let count = log.read_bytes(self.sent, MAX_BODY, &mut self.frame)?;
             if count == 0 {
                 return Ok(());
             }
@@ -134,7 +134,7 @@ impl Link {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mock::ChunkSize;
+    use crate::mock::Growth;
     use std::net::Ipv4Addr;
 
     struct Pair {
@@ -169,13 +169,13 @@ mod tests {
     #[test]
     fn responses_wait_until_a_report_covers_their_records() {
         let directory = tempfile::tempdir().unwrap();
-        let ring = Ring::create(&directory.path().join("ring"), 1 << 20, ChunkSize::Small).unwrap();
+        let log = Log::create(&directory.path().join("log"), Growth::Allocate).unwrap();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
-        let master = Master::start(ring.clone(), listener);
+        let master = Master::start(log.clone(), listener);
         let mut client = pair();
-        for (log, response) in [(b"first record", b"one"), (b"other record", b"two")] {
-            ring.append_log(ring.end(), log).unwrap();
+        for (record, response) in [(b"first record", b"one"), (b"other record", b"two")] {
+            log.append_bytes(log.end(), record).unwrap();
             master.defer(&client.near, response.to_vec());
         }
         let mut replica = TcpStream::connect(address).unwrap();

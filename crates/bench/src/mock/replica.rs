@@ -1,4 +1,4 @@
-//! The replica side of the mock broker's replication. Writes the received data to its own ring and reports its offset
+//! The replica side of the mock broker's replication. Writes the received data to its own log and reports its offset
 //! once per read.
 
 use std::io::{Read, Write};
@@ -6,13 +6,13 @@ use std::net::TcpStream;
 
 use anyhow::{Context, Result};
 
-use super::Ring;
+use super::Log;
 use super::master::{HEAD_SIZE, MAX_BODY};
 
 /// Replicates from the master until it closes the connection.
-pub fn replicate(mut master: TcpStream, ring: &Ring) -> Result<()> {
+pub fn replicate(mut master: TcpStream, log: &Log) -> Result<()> {
     master.set_nodelay(true)?;
-    master.write_all(&ring.end().to_be_bytes()).context("report to the master")?;
+    master.write_all(&log.end().to_be_bytes()).context("report to the master")?;
     let mut input = vec![0; 2 * (HEAD_SIZE + MAX_BODY)];
     let mut filled = 0;
     loop {
@@ -23,13 +23,13 @@ pub fn replicate(mut master: TcpStream, ring: &Ring) -> Result<()> {
         filled += read;
         let mut used = 0;
         while let Some((at, body)) = frame(&input[used..filled]) {
-            ring.append_log(at, body)?;
+            log.append_bytes(at, body)?;
             used += HEAD_SIZE + body.len();
         }
         input.copy_within(used..filled, 0);
         filled -= used;
         if used > 0 {
-            master.write_all(&ring.end().to_be_bytes()).context("report to the master")?;
+            master.write_all(&log.end().to_be_bytes()).context("report to the master")?;
         }
     }
 }

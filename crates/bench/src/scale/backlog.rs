@@ -30,9 +30,9 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     check_space(env, many)?;
     let long = filled(env, "long-backlog", many, options)?;
     let (mut pairs, mut memory) = (Vec::new(), Vec::new());
-    for pair in 0..u64::from(options.pairs) {
+    for pair in 0..u64::from(options.pairs()) {
         let short = filled(env, "short-backlog", few, options)?;
-        let from = (many - few) * pair / u64::from(options.pairs);
+        let from = (many - few) * pair / u64::from(options.pairs());
         pairs.push([costs(&short, 0, few, options)?, costs(&long, from, few, options)?]);
         memory.push(
             [short.resident_mib()?, long.resident_mib()?]

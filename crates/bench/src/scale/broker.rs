@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -59,7 +58,7 @@ impl Sample {
 impl<'a> Broker<'a> {
     pub fn start(env: &'a Environment, dir: &str, options: &Options) -> Result<Self> {
         let group = Group::start_in(env, dir)?;
-        let process = group.start_master(Ack::Written, Command::new(&env.program))?;
+        let process = group.start_master(Ack::Written, env.broker_command())?;
         let address = group.master_address();
         servers::create_topic(address)?;
         Ok(Self { process, group, address, sender: address.into(), messages: options.message_format() })
@@ -68,7 +67,7 @@ impl<'a> Broker<'a> {
     /// Kills the broker and restarts it with extra environment variables. Also returns the seconds until it was ready.
     pub fn restart(mut self, env: &Environment, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
         drop(self.process);
-        let (started, mut command) = (Instant::now(), Command::new(&env.program));
+        let (started, mut command) = (Instant::now(), env.broker_command());
         command.envs(variables.iter().copied());
         self.process = self.group.start_master(Ack::Written, command)?;
         Ok((self, started.elapsed().as_secs_f64()))

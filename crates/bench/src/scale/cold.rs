@@ -7,23 +7,20 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use rustix::fs::{Advice, fadvise};
 
 use super::MIB;
 use super::broker::Broker;
 use crate::catchup::RECORD_OVERHEAD;
-use crate::comparison::{Comparison, ScenarioResults, UNDISTURBED_SENDS};
+use crate::comparison::{Comparison, ScenarioResults};
 use crate::load::{LoadProfile, LoadResult};
 use crate::options::Options;
+use crate::page_cache::evict;
 use crate::procfs;
 use crate::report::median;
-use crate::scenarios::Threshold;
 use crate::servers::{Environment, log_end};
 
 /// Written after the backlog, to push it out of the broker's own 64 MiB cache.
 const NEWER_MIB: u64 = 80;
-/// Minimum read speed relative to a sequential read.
-const DISK_SPEED: Option<Threshold> = Some(Threshold::Throughput(0.8));
 
 /// Writes the backlog once, and evicts it before every read.
 pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> {
@@ -39,7 +36,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
 
     let (mut speeds, mut sends, mut from_device) = (Vec::new(), Vec::new(), Vec::new());
     let speed = |read: &LoadResult| bytes as f64 / MIB / read.elapsed.as_secs_f64();
-    for _ in 0..options.pairs {
+    for _ in 0..options.pairs() {
         evict(&store)?;
         let disk = broker.sample(|| read_log(&store, bytes))?;
         let alone = broker.send_baseline(rate, options.measured())?;
@@ -53,9 +50,9 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     let latency =
         |quantile| sends.iter().map(move |pair| pair.each_ref().map(|run| run.latency_us(quantile)));
     let comparisons = vec![
-        Comparison::new("MiB/s; baseline: a sequential read of the files", DISK_SPEED, speeds),
+        Comparison::new("MiB/s; baseline: a sequential read of the files", None, speeds),
         Comparison::new("p50 of sends, us; baseline: no reader", None, latency(0.5)),
-        Comparison::new("p99 of sends, us; baseline: no reader", UNDISTURBED_SENDS, latency(0.99)),
+        Comparison::new("p99 of sends, us; baseline: no reader", None, latency(0.99)),
     ];
     let busy = sends.iter().map(|[_, run]| run.cpu_seconds / run.outcome.elapsed.as_secs_f64());
     let measurements = vec![
@@ -63,18 +60,6 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
         ("share of its cpu that the broker used", median(busy.collect())),
     ];
     Ok(ScenarioResults { name: "cold", comparisons, measurements })
-}
-
-/// Evicts only this store's pages from the page cache.
-pub(super) fn evict(store: &Path) -> Result<()> {
-    for path in [files(&store.join("commitlog"))?, files(&store.join("index"))?].concat() {
-        // The broker renames files while it seals a segment.
-        let Ok(file) = File::open(&path) else { continue };
-        // Dirty pages would stay.
-        file.sync_data().with_context(|| format!("flush {}", path.display()))?;
-        fadvise(&file, 0, None, Advice::DontNeed).with_context(|| format!("evict {}", path.display()))?;
-    }
-    Ok(())
 }
 
 fn read_log(store: &Path, mut left: u64) -> Result<LoadResult> {

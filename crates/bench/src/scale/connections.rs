@@ -37,7 +37,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     );
     allow_open_files(count as u64 + OTHER_FILES)?;
     let (mut pairs, mut memory) = (Vec::new(), Vec::new());
-    for _ in 0..options.pairs {
+    for _ in 0..options.pairs() {
         let broker = Broker::start(env, "connections", options)?;
         let send =
             |connections, window| broker.send(LoadProfile::pipelined(connections, window), options.sends);

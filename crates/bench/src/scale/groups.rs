@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use super::broker::{Broker, Sample};
-use crate::comparison::{Comparison, ScenarioResults, UNDISTURBED_SENDS};
+use crate::comparison::{Comparison, ScenarioResults};
 use crate::options::Options;
 use crate::scenarios::QUEUES;
 use crate::servers::Environment;
@@ -24,13 +24,13 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
         let alone = broker.send_baseline(rate, options.measured())?;
         Ok([alone, followed(1, options.secs)?, followed(groups, options.secs)?])
     };
-    let rounds: Vec<[Sample; 3]> = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let rounds: Vec<[Sample; 3]> = (0..options.pairs()).map(round).collect::<Result<_>>()?;
     let latency =
         |quantile| rounds.iter().map(move |[alone, _, all]| [alone, all].map(|run| run.latency_us(quantile)));
     let cpu = rounds.iter().map(|[_, one, all]| [one.cpu_us(), all.cpu_us()]);
     let comparisons = vec![
         Comparison::new("p50 of sends, us; baseline: no group", None, latency(0.5)),
-        Comparison::new("p99 of sends, us; baseline: no group", UNDISTURBED_SENDS, latency(0.99)),
+        Comparison::new("p99 of sends, us; baseline: no group", None, latency(0.99)),
         Comparison::new("cpu per send with its deliveries, us; baseline: one group", None, cpu),
     ];
     Ok(ScenarioResults {

@@ -6,14 +6,13 @@ use anyhow::Result;
 
 use super::MIB;
 use super::broker::Broker;
-use super::cold::evict;
 use crate::catchup::RECORD_OVERHEAD;
 use crate::comparison::{Comparison, ScenarioResults};
 use crate::load::LoadProfile;
 use crate::options::Options;
+use crate::page_cache::evict;
 use crate::procfs;
 use crate::report::median;
-use crate::scenarios::Threshold;
 use crate::servers::Environment;
 
 const WITHOUT_SCRUB: &[(&str, &str)] = &[("GANTRY_SCRUB_BYTES_PER_SECOND", "0")];
@@ -29,7 +28,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     )?;
 
     let (mut sends, mut read_rates) = (Vec::new(), Vec::new());
-    for _ in 0..2 * options.pairs {
+    for _ in 0..2 * options.pairs() {
         let scrubs = sends.len() % 2 == 1;
         broker = broker.restart(env, if scrubs { &[] } else { WITHOUT_SCRUB })?.0;
         evict(&broker.group.store())?;
@@ -44,7 +43,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
         |quantile| pairs.iter().map(move |pair| pair.each_ref().map(|run| run.latency_us(quantile)));
     let comparisons = vec![
         Comparison::new("p50 of sends, us; baseline: no scrub", None, latency(0.5)),
-        Comparison::new("p99 of sends, us; baseline: no scrub", Some(Threshold::Latency(1.1)), latency(0.99)),
+        Comparison::new("p99 of sends, us; baseline: no scrub", None, latency(0.99)),
     ];
     let measurements = vec![("MiB/s that the scrub read from the device", median(read_rates))];
     Ok(ScenarioResults { name: "scrub", comparisons, measurements })

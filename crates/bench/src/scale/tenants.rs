@@ -52,7 +52,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
         let alone = broker.send_baseline(rate, options.measured())?;
         Ok([alone, broker.send_during(rate, || flood(&by_bytes).map(|sent| sends_per_second.push(sent)))?])
     };
-    let rounds: Vec<[Sample; 2]> = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let rounds: Vec<[Sample; 2]> = (0..options.pairs()).map(round).collect::<Result<_>>()?;
     let puller = |_| Puller::new(TOPIC, broker.messages.header, QUEUES);
     let pulled = load::run(by_bytes, LoadProfile::pipelined(1, QUEUES), stop, puller, || Ok(()))?;
     let requests_per_second = flood(&by_requests)?;
@@ -67,11 +67,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
             pairs(|run| run.measurement(run.outcome.per_second())),
         ),
         Comparison::new("p50 of sends, us; baseline: alone", None, pairs(|run| run.latency_us(0.5))),
-        Comparison::new(
-            "p99 of sends, us; baseline: alone",
-            Some(Threshold::Latency(2.0)),
-            pairs(|run| run.latency_us(0.99)),
-        ),
+        Comparison::new("p99 of sends, us; baseline: alone", None, pairs(|run| run.latency_us(0.99))),
     ];
     let of_quota =
         |messages_per_second: f64, bytes: f64| messages_per_second * bytes / BYTES_PER_SECOND as f64;

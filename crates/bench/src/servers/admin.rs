@@ -18,11 +18,16 @@ use crate::scenarios::{QUEUES, TOPIC};
 
 /// Creates the benchmark topic.
 pub fn create_topic(address: SocketAddr) -> Result<()> {
+    create_topic_with(address, QUEUES)
+}
+
+/// Creates the benchmark topic with a number of queues.
+pub fn create_topic_with(address: SocketAddr, queues: usize) -> Result<()> {
     let header = CreateTopic {
         topic: TOPIC.into(),
         default_topic: Some("TBW102".into()),
-        read_queue_nums: QUEUES as i32,
-        write_queue_nums: QUEUES as i32,
+        read_queue_nums: queues as i32,
+        write_queue_nums: queues as i32,
         perm: 6,
         topic_filter_type: Some("SINGLE_TAG".into()),
         topic_sys_flag: Some(0),

@@ -25,7 +25,7 @@ pub fn start(ack: Ack, env: &Environment, command: Command) -> Result<Server> {
     create_topic(address)?;
     let target = env.security.prepare_target(address, &group.directory.0)?;
     let replica = (ack == Ack::Replicated).then(|| group.slave_address());
-    Ok(Server { target, replica, members, name_server: Some(group.name_server), directory: group.directory })
+    Ok(Server { target, replica, ..group.into_server(members) })
 }
 
 /// A running name server, and the files and ports of a broker group whose members are started separately.
@@ -56,8 +56,10 @@ impl<'a> Group<'a> {
             ("healthPort", (ports.name_server + 1).to_string()),
             ("kvConfigPath", directory.0.join("kvConfig.json").display().to_string()),
         ];
-        let name_server = Member { name: "namesrv", role: "namesrv", health_port: ports.name_server + 1 };
-        let mut name_server = name_server.start(env, &directory, settings, Command::new(&env.program))?;
+        let name_server = Member { name: "namesrv", health_port: ports.name_server + 1 };
+        let mut command = Command::new(&env.program);
+        command.args(["member", "namesrv"]);
+        let mut name_server = name_server.start(env, &directory, settings, command)?;
         name_server.wait_until_ready()?;
         Ok(Self { env, ports, name_server, directory, catch_up_bytes_per_second: None })
     }
@@ -74,7 +76,7 @@ impl<'a> Group<'a> {
         if let Some(limit) = self.catch_up_bytes_per_second {
             settings.push(("haCatchUpBytesPerSecond", limit.to_string()));
         }
-        let member = Member { name: "broker", role: "broker", health_port: self.ports.master.health() };
+        let member = Member { name: "broker", health_port: self.ports.master.health() };
         let mut master = member.start(self.env, &self.directory, settings, command)?;
         master.wait_until_ready()?;
         Ok(master)
@@ -88,8 +90,20 @@ impl<'a> Group<'a> {
         settings.push(("brokerRole", "SLAVE".to_owned()));
         settings.push(("brokerId", "1".to_owned()));
         settings.push(("haMasterAddress", master.to_string()));
-        let member = Member { name: "slave", role: "broker", health_port: self.ports.slave.health() };
-        member.start(self.env, &self.directory, settings, Command::new(&self.env.program))
+        let member = Member { name: "slave", health_port: self.ports.slave.health() };
+        member.start(self.env, &self.directory, settings, self.env.broker_command())
+    }
+
+    /// Combines the group with its running members, of which the master comes first.
+    pub fn into_server(self, members: Vec<Process>) -> Server {
+        let target = self.master_address().into();
+        Server {
+            target,
+            replica: None,
+            members,
+            name_server: Some(self.name_server),
+            directory: self.directory,
+        }
     }
 
     /// Returns the master's store directory.
@@ -130,7 +144,6 @@ impl<'a> Group<'a> {
 
 struct Member {
     name: &'static str,
-    role: &'static str,
     health_port: u16,
 }
 
@@ -150,7 +163,7 @@ impl Member {
         let config = file("properties");
         fs::write(&config, text).with_context(|| format!("write {}", config.display()))?;
         let log = File::create(file("log"))?;
-        command.args(["member", self.role, "--config"]).arg(&config).stdout(log.try_clone()?).stderr(log);
+        command.arg("--config").arg(&config).stdout(log.try_clone()?).stderr(log);
         Ok(env.spawn(command)?.with_health(self.health_port, file("log")))
     }
 }

@@ -1,19 +1,33 @@
 //! Starts the mock broker through hidden subcommands of the current executable.
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 
 use super::{Directory, Environment, Process, Server};
-use crate::mock::Ack;
+use crate::mock::{Ack, Source};
 
 /// Starts the mock, and its replica if `ack` requires one.
 pub fn start(ack: Ack, env: &Environment) -> Result<Server> {
+    start_with(env, &["mock", "--ack", &name_of(&ack)])
+}
+
+/// Starts a mock that serves pulls from a segment of Gantry's log.
+pub fn start_on_segment(segment: &Path, source: Source, env: &Environment) -> Result<Server> {
+    let segment = segment.to_string_lossy();
+    start_with(env, &["mock", "--ack", "written", "--segment", &segment, "--source", &name_of(&source)])
+}
+
+fn name_of(value: &impl ValueEnum) -> String {
+    value.to_possible_value().expect("every variant has a command-line name").get_name().to_owned()
+}
+
+fn start_with(env: &Environment, arguments: &[&str]) -> Result<Server> {
     let directory = Directory(env.fresh_directory("mock")?);
-    let ack = ack.to_possible_value().expect("every variant has a command-line name");
-    let (mock, ports) = start_one(env, &directory, &["mock", "--ack", ack.get_name()])?;
+    let (mock, ports) = start_one(env, &directory, arguments)?;
     let mut members = vec![mock];
     if let Some(port) = ports.get(1) {
         let master = format!("{}:{port}", Ipv4Addr::LOCALHOST);

@@ -4,6 +4,12 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Result, anyhow};
 
+/// The first port. The range lies above the ports of the tests, which may run at the same time.
+const FIRST: u16 = 31_600;
+const BLOCKS: u16 = 80;
+/// Ports of one run.
+const BLOCK: u16 = 14;
+
 /// Ports of a name server (which also uses the next port) and of two brokers.
 pub struct FreePorts {
     pub name_server: u16,
@@ -18,17 +24,19 @@ pub struct BrokerPorts(u16);
 impl FreePorts {
     /// Finds free ports below the ephemeral range, so that they are still free when used.
     pub fn find() -> Result<Self> {
-        let first = 20_000 + (std::process::id() % 500) as u16 * 20;
+        let first = (std::process::id() % u32::from(BLOCKS)) as u16;
         let is_free = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-        (first..first + 2_000)
-            .step_by(20)
-            .find(|base| (*base..base + 14).all(is_free))
+        (first..first + BLOCKS)
+            .map(|block| FIRST + block % BLOCKS * BLOCK)
+            .find(|base| (*base..base + BLOCK).all(is_free))
             .map(|base| Self {
                 name_server: base,
                 master: BrokerPorts(base + 2),
                 slave: BrokerPorts(base + 8),
             })
-            .ok_or_else(|| anyhow!("find free ports: all of {first} to {} are in use", first + 2_000))
+            .ok_or_else(|| {
+                anyhow!("find free ports: all of {FIRST} to {} are in use", FIRST + BLOCKS * BLOCK)
+            })
     }
 }
 

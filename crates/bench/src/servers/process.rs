@@ -1,13 +1,16 @@
 //! A server's child process: waits for readiness, stops it, and ensures that it exits with its parent.
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::Child;
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 
 /// How long a server may take to start; under callgrind it takes long.
 pub const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -16,7 +19,30 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Poll interval while a server starts or stops.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A child that ends when its standard input does, and is killed when it is dropped.
+/// Replaces this process with `program`, which is killed when the parent thread ends. A server's own binary does not
+/// watch its standard input, and would outlive a killed benchmark.
+pub fn exec(program: &OsString, arguments: &[OsString]) -> Result<()> {
+    set_parent_process_death_signal(Some(Signal::KILL)).context("tie the server to the benchmark")?;
+    Err(Command::new(program).args(arguments).exec()).with_context(|| format!("start {}", program.display()))
+}
+
+/// A server's metrics at one time, in the text format of Prometheus.
+#[derive(Default)]
+pub struct Metrics(String);
+
+impl Metrics {
+    /// Returns how much a counter has grown, or `None` if the server does not export it.
+    pub fn increase(&self, earlier: &Metrics, name: &str) -> Option<f64> {
+        Some(self.value(name)? - earlier.value(name)?)
+    }
+
+    fn value(&self, name: &str) -> Option<f64> {
+        let line = self.0.lines().find(|line| line.split([' ', '{']).next() == Some(name))?;
+        line.rsplit(' ').next()?.parse().ok()
+    }
+}
+
+/// A child that ends with this process, and is killed when it is dropped.
 pub struct Process {
     child: Child,
     health: Option<Health>,
@@ -62,7 +88,7 @@ impl Process {
     pub fn wait_until_ready(&mut self) -> Result<()> {
         let port = self.health.as_ref().context("wait for a server without a health port")?.port;
         let deadline = Instant::now() + START_TIMEOUT;
-        while let Err(reason) = probe_ready(port) {
+        while let Err(reason) = get(port, "/readyz") {
             if let Some(status) = self.child.try_wait()? {
                 bail!("a server ended while it started, {status}:\n{}", self.read_log());
             }
@@ -75,9 +101,18 @@ impl Process {
         Ok(())
     }
 
-    /// Closes the process's standard input and waits for it to exit.
+    /// Returns its metrics. A process without a health port has none.
+    pub fn metrics(&self) -> Result<Metrics> {
+        let Some(health) = &self.health else { return Ok(Metrics::default()) };
+        get(health.port, "/metrics").map(Metrics).context("read the server's metrics")
+    }
+
+    /// Sends SIGTERM and waits for the process to exit.
     pub fn stop(&mut self) -> Result<()> {
-        self.child.stdin.take();
+        if self.child.try_wait()?.is_none() {
+            kill_process(Pid::from_child(&self.child), Signal::TERM).context("stop a server")?;
+        }
+
         let deadline = Instant::now() + STOP_TIMEOUT;
         while Instant::now() < deadline {
             if self.child.try_wait()?.is_some() {
@@ -98,12 +133,13 @@ impl Drop for Process {
 }
 
 // On failure, the last line of the response gives the reason.
-fn probe_ready(health_port: u16) -> Result<()> {
+fn get(health_port: u16, path: &str) -> Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, health_port))?;
     stream.set_read_timeout(Some(START_TIMEOUT))?;
-    stream.write_all(b"GET /readyz HTTP/1.1\r\nhost: bench\r\nconnection: close\r\n\r\n")?;
+    stream
+        .write_all(format!("GET {path} HTTP/1.1\r\nhost: bench\r\nconnection: close\r\n\r\n").as_bytes())?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
     ensure!(response.starts_with("HTTP/1.1 200"), "{}", response.lines().last().unwrap_or_default());
-    Ok(())
+    Ok(response)
 }
