@@ -6,7 +6,9 @@ import subprocess
 from pathlib import Path
 
 CACHE = Path(os.environ.get("GANTRY_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gantry").resolve() / "peers"
-VERSIONS = {"rocketmq": "5.5.0", "kafka": "4.4.0", "nats-server": "2.15.3", "nats": "0.5.0", "jnats": "2.26.4", "rocketmq-broker": "1.0.0"}
+VERSIONS = {"rocketmq": "5.5.0", "kafka": "4.4.0", "nats-server": "2.15.3", "nats": "0.5.0", "jnats": "2.26.4", "rocketmq-broker": "1.0.0",
+            # The version that RocketMQ's Netty was built with.
+            "boringssl": "2.0.74.Final"}
 GO_PACKAGES = {"nats-server": "github.com/nats-io/nats-server/v2", "nats": "github.com/nats-io/natscli/nats"}
 
 

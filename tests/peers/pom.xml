@@ -29,6 +29,12 @@
         <dependency><groupId>io.nats</groupId><artifactId>jnats</artifactId><version>${peer}</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>boringssl</id>
+      <dependencies>
+        <dependency><groupId>io.netty</groupId><artifactId>netty-tcnative-boringssl-static</artifactId><version>${peer}</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
   <build>
     <directory>${folder}/target</directory>

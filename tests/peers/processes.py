@@ -2,15 +2,19 @@
 
 import contextlib
 import dataclasses
+import functools
 import os
 import re
+import signal
 import socket
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 CPUS = sorted(os.sched_getaffinity(0))
 BROKER_CPU, LOAD_CPU = CPUS[0], CPUS[-1]
+ALL_CPUS = ",".join(map(str, CPUS))
 HOST = "127.0.0.1"
 START_SECONDS = 300
 # From the first message of a warm client to the measured interval.
@@ -20,7 +24,7 @@ PORTS_PER_SIDE = 18
 
 @dataclasses.dataclass
 class Reading:
-    """Counters at one moment, or their growth over an interval. The last five are CPU seconds."""
+    """Counters at one moment, or their growth over an interval. The last six are CPU seconds."""
 
     seconds: float = 0
     messages: int = 0
@@ -29,6 +33,8 @@ class Reading:
     client: float = 0
     client_compilers: float = 0
     machine: float = 0
+    # Without their compiler threads.
+    coordinators: float = 0
 
     def __add__(self, other):
         return Reading(*(a + b for a, b in zip(dataclasses.astuple(self), dataclasses.astuple(other))))
@@ -65,14 +71,19 @@ class Process:
         """Reads the clock that clock_getcpuclockid(3) returns, because /proc/PID/stat counts in steps of 10 ms."""
         return time.clock_gettime(~self.child.pid << 3 | 2)
 
-    def compiler_seconds(self):
-        """The CPU time of a JVM's JIT compiler threads."""
-        nanoseconds = 0
+    @functools.cached_property
+    def compiler_threads(self) -> list[Path]:
+        """Listed once, because reading the names of a JVM's hundreds of threads would disturb a measurement."""
+        threads = []
         for task in Path(f"/proc/{self.child.pid}/task").iterdir():
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 if "CompilerThre" in (task / "comm").read_text():
-                    nanoseconds += int((task / "schedstat").read_text().split()[0])
-        return nanoseconds / 1e9
+                    threads.append(task)
+        return threads
+
+    def compiler_seconds(self):
+        """The CPU time of a JVM's JIT compiler threads."""
+        return sum(int((task / "schedstat").read_text().split()[0]) for task in self.compiler_threads) / 1e9
 
     def memory_mib(self):
         """Leaves out mapped files: they are page cache, which the other brokers use too."""
@@ -87,11 +98,15 @@ class Side:
     loads = ["single", "batch", "drain", "latency"]
     # A generator that is a JVM is suspended between rounds, so that it stays warm.
     keeps_generators = True
+    broker_cpus = BROKER_CPU
+    client_cpus = LOAD_CPU
 
     def __init__(self, options, profile, folder, cleanup, first_port):
         self.options, self.folder, self.cleanup, self.first_port = options, folder, cleanup, first_port
         self.syncs, self.copies = profile == "sync", 2 if profile == "replicated" else 1
         self.brokers, self.generators = [], {}
+        # The name servers and controllers whose CPU time counts.
+        self.coordinators = []
         # Suspended while the other sides run, because an idle JVM broker takes up to 7 % of a CPU.
         self.java_servers = []
         # The offsets at which the latest run of `batch` began, and how many messages it stored.
@@ -104,7 +119,7 @@ class Side:
         return process
 
     def start_broker(self, command):
-        self.brokers.append(self.spawn(f"broker{len(self.brokers)}", BROKER_CPU, command))
+        self.brokers.append(self.spawn(f"broker{len(self.brokers)}", self.broker_cpus, command))
 
     def signal_java_servers(self, number):
         for server in self.java_servers:
@@ -125,21 +140,27 @@ class Side:
     def create_group(self, name, offsets):
         """For a product whose driver cannot choose where a new group starts."""
 
+    def client_flags(self) -> list[str]:
+        """Returns further arguments for the clients' JVM."""
+        return []
+
     def discard(self):
         """Frees disk space between rounds, if the product can do that at once."""
 
     def reading(self, messages, client):
-        # The threads are listed last, because that takes milliseconds.
         return Reading(time.monotonic(), messages, sum(broker.cpu_seconds() for broker in self.brokers),
                        client=client.cpu_seconds(), machine=machine_cpu_seconds(),
+                       coordinators=sum(server.cpu_seconds() - server.compiler_seconds() for server in self.coordinators),
                        compilers=sum(broker.compiler_seconds() for broker in self.brokers), client_compilers=client.compiler_seconds())
 
     def figures(self, interval):
-        seconds, messages, brokers, compilers, client, client_compilers, machine = dataclasses.astuple(interval)
+        seconds, messages, brokers, compilers, client, client_compilers, machine, coordinators = dataclasses.astuple(interval)
         # A JVM that has run for hours no longer compiles, so that time is not a cost of the messages.
         return {"seconds": seconds, "per_second": messages / seconds, "cpu_us": (brokers - compilers) * 1e6 / messages,
                 "jit_share": compilers / brokers, "memory_mib": self.brokers[0].memory_mib(), "generator_cpu": client / seconds,
-                "generator_jit_cpu": client_compilers / seconds, "foreign_cpu": max(0, machine - brokers - client) / seconds / os.cpu_count()}
+                "generator_jit_cpu": client_compilers / seconds, "machine_cpu": machine / seconds / os.cpu_count(),
+                "servers_cpu_us": (brokers - compilers + coordinators) * 1e6 / messages,
+                "foreign_cpu": max(0, machine - brokers - coordinators - client) / seconds / os.cpu_count()}
 
     def port(self, member):
         """The two ports below it and the three above belong to the member too."""
@@ -153,6 +174,8 @@ class Side:
     def java(self, class_path, heap):
         # G1 is what both projects ship with; on one CPU the JVM would choose another collector.
         return ["java", "-cp", class_path, f"-Xms{heap}", f"-Xmx{heap}", "-XX:+UseG1GC", "-XX:-UsePerfData",
+                # The CPU time of a compiler thread that has ended could not be subtracted.
+                "-XX:-UseDynamicNumberOfCompilerThreads",
                 f"-Duser.home={self.folder}", f"-Djava.io.tmpdir={self.folder}"]
 
     def compile(self, libraries, *classes):
@@ -164,10 +187,10 @@ class Side:
                                            *(sources / f"{name}.java" for name in classes)]).finish()
         return f"classes:{libraries}"
 
-    def until(self, what, attempt, *watched, pause=0.2):
-        deadline, last = time.monotonic() + START_SECONDS, None
+    def until(self, what, attempt, *watched, pause=0.2, seconds=START_SECONDS):
+        deadline, last = time.monotonic() + seconds, None
         while time.monotonic() < deadline:
-            for process in [*self.brokers, *watched]:
+            for process in [*self.brokers, *self.coordinators, *watched]:
                 process.check()
             try:
                 if attempt():
@@ -175,12 +198,18 @@ class Side:
             except OSError as error:
                 last = error
             time.sleep(pause)
-        raise RuntimeError(f"waited {START_SECONDS} s for {what}: {last}")
+        raise RuntimeError(f"waited {seconds} s for {what}: {last}")
 
 
-def check_ports(first):
+def exit_on_signals() -> None:
+    """Turns signals into an exception, so that the processes and files are removed."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: sys.exit("interrupted"))
+
+
+def check_ports(first, count=PORTS_PER_SIDE):
     """Otherwise the load could reach a server that is not ours."""
-    for port in range(first, first + PORTS_PER_SIDE):
+    for port in range(first, first + count):
         try:
             socket.create_server((HOST, port)).close()
         except OSError as error:
@@ -192,11 +221,11 @@ def machine_cpu_seconds():
     return (user + nice + system + irq + softirq + steal) / os.sysconf("SC_CLK_TCK")
 
 
-def exchange(port, request):
+def exchange(port, request, wrap=contextlib.nullcontext):
     """Sends one frame and returns the answer. RocketMQ and Kafka both put four bytes of length first."""
-    with socket.create_connection((HOST, port), timeout=60) as stream, stream.makefile("rb") as reader:
+    with socket.create_connection((HOST, port), timeout=60) as plain, wrap(plain) as stream, stream.makefile("rb") as reader:
         stream.sendall(len(request).to_bytes(4, "big") + request)
         answer = reader.read(int.from_bytes(reader.read(4), "big"))
     if not answer:
-        raise OSError(f"port {port} closed the connection")
+        raise ConnectionError(f"port {port} closed the connection")
     return answer

@@ -4,12 +4,14 @@ import json
 import re
 
 from packages import class_path, rust_program
-from processes import HOST, LOAD_CPU, Side, exchange
+from processes import HOST, LOAD_CPU, Side
+from remoting import ask
 
 TOPIC, QUEUES = "Peers", 8
 SEND, CREATE_TOPIC, GET_MAX_OFFSET, GET_ROUTE = 310, 17, 30, 105
 CREATE_GROUP, UPDATE_OFFSET = 200, 15
 KEEP_CONNECTIONS = "-Dcom.rocketmq.remoting.client.channel.maxIdleTimeSeconds=3600"
+SEND_FIELDS = {"a": "peers", "b": TOPIC, "c": TOPIC, "d": 1, "e": 0, "f": 0, "g": 0, "h": 0}
 MODULES = [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in ["sun.nio.ch", "java.nio", "jdk.internal.ref", "java.lang"]]
 
 
@@ -30,7 +32,7 @@ class RocketMQ(Side):
             self.until("the topic", self.create_topic, name_server)
         self.java_servers = [name_server, *self.brokers] if self.is_java else []
         # Succeeds only when the slave is connected, if there is one.
-        self.until("a send", lambda: ask(self.port(0), SEND, b"x", a="peers", b=TOPIC, c=TOPIC, d=1, e=0, f=0, g=0, h=0))
+        self.until("a send", lambda: self.ask_master(SEND, b"x", **SEND_FIELDS))
 
     def settings(self, member):
         return {
@@ -49,10 +51,16 @@ class RocketMQ(Side):
                 f"-Drocketmq.home.dir={self.folder}", "-Dtls.server.mode=disabled", KEEP_CONNECTIONS,
                 f"org.apache.rocketmq.{role}.{role.title()}Startup", "-c", self.properties(settings["listenPort"], settings)]
 
-    def create_topic(self):
-        ask(self.port(0), CREATE_TOPIC, topic=TOPIC, defaultTopic="TBW102", readQueueNums=QUEUES, writeQueueNums=QUEUES,
-            perm=6, topicFilterType="SINGLE_TAG", order="false")
+    def ask_master(self, code: int, body: bytes = b"", **fields: object) -> dict:
+        return ask(self.port(0), code, body, **fields)
+
+    def route(self) -> dict:
         return ask(self.port(2), GET_ROUTE, topic=TOPIC)
+
+    def create_topic(self):
+        self.ask_master(CREATE_TOPIC, topic=TOPIC, defaultTopic="TBW102", readQueueNums=QUEUES, writeQueueNums=QUEUES,
+                        perm=6, topicFilterType="SINGLE_TAG", order="false")
+        return self.route()
 
     def generator(self, load):
         program, *shape = ["BatchProducer", "-w", 32, "-b", 16] if load == "batch" else ["Producer", "-w", 64]
@@ -69,12 +77,12 @@ class RocketMQ(Side):
         return class_path("rocketmq"), "RocketMQDriver", self.name_server, TOPIC
 
     def create_group(self, name, offsets):
-        ask(self.port(0), CREATE_GROUP, json.dumps({"groupName": name}).encode())
+        self.ask_master(CREATE_GROUP, json.dumps({"groupName": name}).encode())
         for queue, offset in enumerate(offsets):
-            ask(self.port(0), UPDATE_OFFSET, consumerGroup=name, topic=TOPIC, queueId=queue, commitOffset=offset)
+            self.ask_master(UPDATE_OFFSET, consumerGroup=name, topic=TOPIC, queueId=queue, commitOffset=offset)
 
     def offsets(self):
-        return [int(ask(self.port(0), GET_MAX_OFFSET, topic=TOPIC, queueId=queue)["extFields"]["offset"])
+        return [int(self.ask_master(GET_MAX_OFFSET, topic=TOPIC, queueId=queue)["extFields"]["offset"])
                 for queue in range(QUEUES)]
 
 
@@ -86,7 +94,8 @@ class Gantry(RocketMQ):
 
     def server(self, role, settings):
         port = settings["listenPort"]
-        return [self.options.gantry, "member", role, "--config", self.properties(port, settings | {"healthPort": port + 3})]
+        program = [self.options.servers / f"gantry-{role}"] if self.options.servers else [self.options.gantry, "member", role]
+        return [*program, "--config", self.properties(port, settings | {"healthPort": port + 3})]
 
 
 class RocketMQRust(Gantry):
@@ -112,13 +121,3 @@ class RocketMQRust(Gantry):
         file.write_text("".join(f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in table.items())
                                 for name, table in tables.items()))
         return [rust_program("rocketmq-broker", "rocketmq-broker-rust"), "-c", file, "--log-filter", "warn"]
-
-
-def ask(port, code, body=b"", **fields):
-    header = json.dumps({"code": code, "language": "JAVA", "version": 475, "opaque": 1, "flag": 0, "serializeTypeCurrentRPC": "JSON",
-                         "extFields": {key: str(value) for key, value in fields.items()}}).encode()
-    frame = exchange(port, len(header).to_bytes(4, "big") + header + body)
-    answer = json.loads(frame[4:4 + int.from_bytes(frame[1:4], "big")])
-    if answer["code"]:
-        raise OSError(f"request {code} was refused: {answer}")
-    return answer

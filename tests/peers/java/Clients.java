@@ -4,13 +4,14 @@ import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Runs the clients for consuming.py, which sends one command per line and gets a list of numbers for each.
+ * Runs the clients for consuming.py, which sends one command per line and gets a list of numbers for each, or null if it failed.
  * The process serves all rounds, so that its code is compiled only once. Arguments: the driver's class, address and topic.
  */
 final class Clients {
-    private final Driver driver;
+    private Driver driver;
     private volatile AtomicLong received;
     private Driver.Client consumer;
+    private Driver.Producer producer;
     private volatile Schedule schedule;
 
     private Clients(Driver driver) {
@@ -21,34 +22,51 @@ final class Clients {
         // Some clients log to standard output.
         var responses = System.out;
         System.setOut(System.err);
-        var constructor = Class.forName(args[0]).getDeclaredConstructor(String.class, String.class);
-        var clients = new Clients((Driver) constructor.newInstance(args[1], args[2]));
+        var clients = new Clients(driver(Class.forName(args[0]), args[1], args[2]));
         var commands = new BufferedReader(new InputStreamReader(System.in));
-        try {
-            for (String line; (line = commands.readLine()) != null; ) {
-                String[] words = line.split(" ");
-                long[] numbers = Arrays.stream(words).skip(1).mapToLong(Long::parseLong).toArray();
-                responses.println(Arrays.toString(clients.execute(words[0], numbers)));
+        for (String line; (line = commands.readLine()) != null; ) {
+            try {
+                responses.println(Arrays.toString(clients.execute(line.split(" "))));
+            } catch (Exception error) {
+                error.printStackTrace();
+                responses.println("null");
             }
-        } catch (Exception error) {
-            error.printStackTrace();
         }
         // The clients' threads would keep the process alive.
         System.exit(1);
     }
 
-    private long[] execute(String command, long[] numbers) throws Exception {
+    private static Driver driver(Class<?> type, String address, String topic) throws ReflectiveOperationException {
+        return (Driver) type.getDeclaredConstructor(String.class, String.class).newInstance(address, topic);
+    }
+
+    private long[] execute(String[] words) throws Exception {
+        String command = words[0];
+        if (command.equals("switch")) {
+            close();
+            driver = driver(driver.getClass(), words[1], words[2]);
+            return new long[0];
+        }
+
+        long[] numbers = Arrays.stream(words).skip(1).mapToLong(Long::parseLong).toArray();
         switch (command) {
             case "consume" -> consume("group" + numbers[0], Arrays.copyOfRange(numbers, 1, numbers.length));
+            case "probe" -> {
+                Schedule.probe(producer(), (int) numbers[0]);
+                return new long[] {received.get()};
+            }
             case "send" -> {
-                schedule = new Schedule(driver.producer(), (int) numbers[0], (int) numbers[1], (int) numbers[2]);
+                schedule = new Schedule(producer(), (int) numbers[0], (int) numbers[1], (int) numbers[2], (int) numbers[3]);
                 schedule.start();
             }
             case "count" -> {
                 return new long[] {received.get(), schedule == null ? 0 : schedule.due()};
             }
-            case "summary" -> {
-                return schedule.summary((int) numbers[0], (int) numbers[1]);
+            case "deliveries" -> {
+                return schedule.deliveries((int) numbers[0], (int) numbers[1]);
+            }
+            case "acks" -> {
+                return schedule.acks((int) numbers[0], (int) numbers[1]);
             }
             case "close" -> close();
             default -> throw new IllegalArgumentException("unknown command " + command);
@@ -68,12 +86,22 @@ final class Clients {
         });
     }
 
+    private Driver.Producer producer() throws Exception {
+        if (producer == null) {
+            producer = driver.producer();
+        }
+        return producer;
+    }
+
     private void close() throws Exception {
         // The consumer first: Kafka's would wait for its last fetch if no more messages came.
-        consumer.close();
-        if (schedule != null) {
-            schedule.close();
-            schedule = null;
+        for (Driver.Client client : new Driver.Client[] {consumer, schedule, producer}) {
+            if (client != null) {
+                client.close();
+            }
         }
+        consumer = null;
+        schedule = null;
+        producer = null;
     }
 }

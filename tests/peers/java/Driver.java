@@ -8,8 +8,8 @@ interface Driver {
     }
 
     interface Producer extends Client {
-        /** Does not wait for the acknowledgement. A message that fails is noticed because it never arrives. */
-        void send(byte[] body) throws Exception;
+        /** Does not wait for the acknowledgement. The callback gets null if the send succeeded, and otherwise the error. */
+        void send(byte[] body, Consumer<Throwable> done) throws Exception;
     }
 
     /** Starts the only member of a new group, at one offset per queue. It commits or acknowledges what the listener got. */

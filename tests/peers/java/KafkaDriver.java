@@ -48,8 +48,8 @@ record KafkaDriver(String address, String topic) implements Driver {
                 new ByteArraySerializer(), new ByteArraySerializer());
         return new Producer() {
             @Override
-            public void send(byte[] body) {
-                producer.send(new ProducerRecord<>(topic, body));
+            public void send(byte[] body, Consumer<Throwable> done) {
+                producer.send(new ProducerRecord<>(topic, body), (metadata, error) -> done.accept(error));
             }
 
             @Override

@@ -28,8 +28,8 @@ record NatsDriver(String address, String stream) implements Driver {
         var jetStream = connection.jetStream();
         return new Producer() {
             @Override
-            public void send(byte[] body) {
-                jetStream.publishAsync(stream, body);
+            public void send(byte[] body, Consumer<Throwable> done) {
+                jetStream.publishAsync(stream, body).whenComplete((ack, error) -> done.accept(error));
             }
 
             @Override
