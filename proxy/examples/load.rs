@@ -1,5 +1,5 @@
-//! Load generator for any RocketMQ gRPC endpoint. Each scenario prints one line of JSON. `tests/compat/grpc/bars` runs
-//! them.
+//! Load generator for any RocketMQ gRPC endpoint. Each scenario prints one line of JSON. `bars` and
+//! `instructions` in `tests/compat/grpc` run them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use clap::{Parser, Subcommand};
 use futures::future::try_join_all;
@@ -28,6 +28,8 @@ static BODY: [u8; 1024] = [b'x'; 1024];
 const PER_GROUP: usize = 500;
 /// The SDKs' request timeout.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// Long enough to receive and acknowledge a round of the backlog under callgrind.
+const BACKLOG_INVISIBLE_MS: i64 = 90_000;
 
 #[derive(Parser)]
 struct Arguments {
@@ -45,6 +47,9 @@ enum Scenario {
     Send { in_flight: usize, seconds: u64 },
     /// Receives a backlog of the topic Backlog, 32 messages per call, and acknowledges each in its own call, as the SDKs do.
     Consume { receivers: usize, messages: u64 },
+    /// Does the work of `consume` in steps, as the SDK of a language. Reads `send`, `receive` or `ack` from each line of
+    /// standard input, and prints the number of calls when that step is done.
+    Steps { language: String, messages: usize },
     /// Sends 1 KiB messages to the topic Load, one at a time, directly to a broker.
     Direct { seconds: u64 },
     /// Keeps receives waiting on the empty topic Idle, 500 per connection and group, and sends over the same connections.
@@ -65,6 +70,7 @@ async fn main() -> Result<()> {
             measure(pid, in_flight, seconds, async |number| send(&channel, "Load", number).await).await?
         }
         Scenario::Consume { receivers, messages } => drain(&endpoint, pid, receivers, messages).await?,
+        Scenario::Steps { language, messages } => steps(&endpoint, &language, messages).await?,
         Scenario::Direct { seconds } => direct(&endpoint, pid, seconds).await?,
         Scenario::Wait { receives, seconds } => wait(&endpoint, pid, receives, seconds).await?,
         Scenario::Wake { messages } => wake(&endpoint, messages).await?,
@@ -116,29 +122,16 @@ fn cpu_us(pid: u32) -> Result<u64> {
 async fn drain(endpoint: &str, pid: u32, receivers: usize, messages: u64) -> Result<Value> {
     const ROUND: usize = 8192;
     let channel = Channel::connect(endpoint, "drain").await?;
-    // The group's first receive decides where it starts, so the backlog is sent after that.
-    let first = async {
-        sleep(Duration::from_millis(500)).await;
-        send(&channel, "Backlog", 0).await
-    };
-    let (started, ()) = tokio::try_join!(receive(&channel, "Backlog", "Backlog"), first)?;
-    ensure!(ack(&channel, "Backlog", started).await?, "the first message was not acknowledged");
+    start_backlog(&channel).await?;
     let (mut done, mut receive_us, mut ack_us) = (0, 0, 0);
     let mut ack_time = Duration::ZERO;
     while done < messages {
-        let sends = stream::iter(0..ROUND).map(|number| send(&channel, "Backlog", number as u64));
-        sends.buffer_unordered(64).try_collect::<()>().await?;
-        let (before, mut received) = (cpu_us(pid)?, Vec::new());
-        while received.len() < ROUND {
-            // A receive that finds nothing would wait for seconds.
-            let calls = 0..receivers.min((ROUND - received.len()).div_ceil(32));
-            received
-                .extend(try_join_all(calls.map(|_| receive(&channel, "Backlog", "Backlog"))).await?.concat());
-        }
+        send_backlog(&channel, ROUND).await?;
+        let before = cpu_us(pid)?;
+        let received = receive_backlog(&channel, receivers, ROUND).await?;
         let between = cpu_us(pid)?;
         let acks_began = Instant::now();
-        let acks = stream::iter(received).map(|message| ack(&channel, "Backlog", vec![message]));
-        ensure!(acks.buffer_unordered(64).try_all(async |is_ok| is_ok).await?, "an acknowledgement failed");
+        ack_backlog(&channel, received).await?;
         ack_time += acks_began.elapsed();
         (receive_us, ack_us) = (receive_us + between - before, ack_us + cpu_us(pid)? - between);
         done += ROUND as u64;
@@ -150,6 +143,73 @@ async fn drain(endpoint: &str, pid: u32, receivers: usize, messages: u64) -> Res
         "cpu_us_per_ack": each(ack_us),
         "acks_per_second": (done as f64 / ack_time.as_secs_f64()).round(),
     }))
+}
+
+async fn steps(endpoint: &str, language: &str, messages: usize) -> Result<Value> {
+    const RECEIVERS: usize = 4;
+    let mut channel = Channel::connect(endpoint, "steps").await?;
+    channel.metadata.insert("x-mq-language", language.parse()?);
+    start_backlog(&channel).await?;
+
+    let mut batches = Vec::new();
+    while let Some(step) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
+        let calls = match step?.as_str() {
+            "send" => send_backlog(&channel, messages).await.map(|()| messages)?,
+            "receive" => {
+                batches = receive_backlog(&channel, RECEIVERS, messages).await?;
+                batches.len()
+            }
+            "ack" => ack_backlog(&channel, std::mem::take(&mut batches)).await?,
+            other => bail!("there is no step {other:?}; use send, receive or ack"),
+        };
+        println!("{calls}");
+    }
+    Ok(json!({"messages_per_step": messages}))
+}
+
+/// The group's first receive decides where it starts, so the backlog is sent after this.
+async fn start_backlog(channel: &Channel) -> Result<()> {
+    let first = async {
+        sleep(Duration::from_millis(500)).await;
+        send(channel, "Backlog", 0).await
+    };
+    let (started, ()) = tokio::try_join!(receive(channel, "Backlog", "Backlog"), first)?;
+    ensure!(ack(channel, "Backlog", started).await?, "the first message was not acknowledged");
+    Ok(())
+}
+
+async fn send_backlog(channel: &Channel, messages: usize) -> Result<()> {
+    let sends = stream::iter(0..messages).map(|number| send(channel, "Backlog", number as u64));
+    sends.buffer_unordered(64).try_collect().await
+}
+
+/// Returns the messages of each call.
+async fn receive_backlog(
+    channel: &Channel,
+    receivers: usize,
+    messages: usize,
+) -> Result<Vec<Vec<SystemProperties>>> {
+    let mut batches = Vec::new();
+    let mut received = 0;
+    while received < messages {
+        // A receive that finds nothing would wait for seconds.
+        let calls = 0..receivers.min((messages - received).div_ceil(32));
+        let calls = calls.map(|_| receive_for(channel, "Backlog", "Backlog", BACKLOG_INVISIBLE_MS));
+        for batch in try_join_all(calls).await? {
+            received += batch.len();
+            batches.push(batch);
+        }
+    }
+    Ok(batches)
+}
+
+/// Acknowledges each message in its own call, and returns their number.
+async fn ack_backlog(channel: &Channel, batches: Vec<Vec<SystemProperties>>) -> Result<usize> {
+    let count = batches.iter().map(Vec::len).sum();
+    let acks =
+        stream::iter(batches.into_iter().flatten()).map(|message| ack(channel, "Backlog", vec![message]));
+    ensure!(acks.buffer_unordered(64).try_all(async |is_ok| is_ok).await?, "an acknowledgement failed");
+    Ok(count)
 }
 
 async fn direct(broker: &str, pid: u32, seconds: u64) -> Result<Value> {
@@ -338,11 +398,20 @@ async fn send(channel: &Channel, topic: &str, number: u64) -> Result<()> {
 }
 
 async fn receive(channel: &Channel, topic: &str, group: &str) -> Result<Vec<SystemProperties>> {
+    receive_for(channel, topic, group, 10_000).await
+}
+
+async fn receive_for(
+    channel: &Channel,
+    topic: &str,
+    group: &str,
+    invisible_ms: i64,
+) -> Result<Vec<SystemProperties>> {
     let request = ReceiveMessageRequest {
         group: name(group),
         message_queue: Some(MessageQueue { topic: name(topic), ..Default::default() }),
         batch_size: 32,
-        invisible_duration: Some(duration(10_000)),
+        invisible_duration: Some(duration(invisible_ms)),
         ..Default::default()
     };
     let mut messages = Vec::new();

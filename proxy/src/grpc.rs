@@ -149,7 +149,8 @@ pub(crate) fn encode<M: Message>(messages: &[M]) -> Vec<u8> {
     for message in messages {
         out.extend([0; PREFIX]);
         let start = out.len();
-        message.encode(&mut out).expect("a Vec has no capacity limit");
+        // `encode` would compute the length again, only to check the capacity.
+        message.encode_raw(&mut out);
         let length = (out.len() - start) as u32;
         out[start - 4..start].copy_from_slice(&length.to_be_bytes());
     }

@@ -1,5 +1,6 @@
 //! Message conversion between gRPC and remoting: `inbound` from producers, `outbound` to consumers. No I/O.
 
+pub mod digest;
 pub mod inbound;
 pub mod outbound;
 

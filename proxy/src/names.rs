@@ -3,6 +3,7 @@
 
 pub use frontend::names::topic_name;
 use frontend::names::{group_name, is_legal};
+use protocol::properties::{self, names};
 
 use crate::error::{Result, require};
 use crate::v2::{FilterExpression, FilterType, Resource};
@@ -51,13 +52,14 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Returns whether a tag passes the filter. Needed because brokers compare only tag hashes.
-    pub fn matches_tag(&self, tag: Option<&str>) -> bool {
-        self.tags().is_none_or(|mut tags| tags.any(|wanted| Some(wanted) == tag))
+    /// Returns whether the tag in a record's properties passes the filter. Needed because brokers compare only hashes.
+    pub fn matches_tag(&self, properties: &str) -> bool {
+        let Some(mut tags) = self.tags() else { return true };
+        properties::get(properties, names::TAGS).is_some_and(|tag| tags.any(|wanted| wanted == tag))
     }
 
     fn tags(&self) -> Option<impl Iterator<Item = &str>> {
-        let tags = self.expression.split("||").map(str::trim).filter(|tag| !tag.is_empty());
-        (self.kind == "TAG" && self.expression.trim() != "*").then_some(tags)
+        let names_tags = self.kind == "TAG" && self.expression.trim() != "*";
+        names_tags.then(|| self.expression.split("||").map(str::trim).filter(|tag| !tag.is_empty()))
     }
 }

@@ -49,7 +49,7 @@ fn check_transaction(proxy: &Proxy, request: &ServerRequest) -> Option<()> {
         message_id: property(names::UNIQ_KEY)?,
     };
     let command = RecoverOrphanedTransactionCommand {
-        message: Some(stored.message(topic, None)),
+        message: Some(stored.message(topic)),
         // A retried send leaves several half messages with one message id. The response must resolve only this one.
         transaction_id: id.to_string(),
     };
@@ -108,7 +108,7 @@ async fn running_info(profile: &Profile, stream: &Stream, request: &ServerReques
 async fn consume(profile: &Profile, stream: &Stream, request: &ServerRequest) -> Result<Value> {
     let (body, started) = (request.body(), Instant::now());
     let stored = Stored::at(&body, 0)?;
-    let message = Some(stored.message(stored.record.topic, None));
+    let message = Some(stored.message(stored.record.topic));
     let response = stream
         .request(|nonce| Command::VerifyMessageCommand(VerifyMessageCommand { nonce, message }))
         .await?;

@@ -23,6 +23,7 @@ use crate::cluster::CALL_TIMEOUT;
 use crate::connection::{Connection, End};
 use crate::error::Code;
 use crate::in_flight::InFlightMessage;
+use crate::receipt::OwnedReceipt;
 use crate::state::Proxy;
 use decide::{Arrival, TRANSIT_MS, decide_alive_until, decide_arrival};
 
@@ -50,7 +51,7 @@ struct Renewal {
 
 struct Current {
     /// `None` until the first renewal.
-    handle: Option<String>,
+    receipt: Option<OwnedReceipt>,
     expires_ms: i64,
 }
 
@@ -73,7 +74,7 @@ impl Renewals {
             delivered_ms,
             arrival: Arrival::Unknown,
             is_released: false,
-            current: Arc::new(Current { handle: None, expires_ms }.into()),
+            current: Arc::new(Current { receipt: None, expires_ms }.into()),
         };
         self.0.lock().extend(messages.into_iter().map(|in_flight| (in_flight, renewal())));
     }
@@ -83,7 +84,7 @@ impl Renewals {
         let current = {
             let mut all = self.0.lock();
             let Some(renewal) = all.get_mut(&in_flight) else { return in_flight };
-            if renewal.current.try_lock().is_ok_and(|current| current.handle.is_none()) {
+            if renewal.current.try_lock().is_ok_and(|current| current.receipt.is_none()) {
                 all.remove(&in_flight);
                 return in_flight;
             }
@@ -91,8 +92,8 @@ impl Renewals {
             renewal.is_released = true;
             renewal.current.clone()
         };
-        let handle = current.lock().await.handle.clone();
-        InFlightMessage { handle: handle.unwrap_or(in_flight.handle), ..in_flight }
+        let receipt = current.lock().await.receipt.clone();
+        InFlightMessage { receipt: receipt.unwrap_or(in_flight.receipt), ..in_flight }
     }
 
     /// Returns the messages that a client has not released.
@@ -125,9 +126,7 @@ impl Renewals {
             // a renewal all the same, and deliver the message again.
             let is_safe = |_: &Action| {
                 renewal.connection_end.get().is_none()
-                    || !in_flight
-                        .receipt()
-                        .is_ok_and(|receipt| proxy.presence.is_rejected_by(receipt.handle.broker_name))
+                    || !proxy.presence.is_rejected_by(in_flight.handle().broker_name)
             };
             due.extend(action.filter(is_safe).map(|action| (in_flight.clone(), action)));
             now_ms < current.expires_ms
@@ -183,7 +182,7 @@ impl Renewal {
         let is_due =
             remaining_ms <= invisible_ms / 3 && renewed_ms > remaining_ms + millis(config.renew_interval());
         // An early renewal finds the messages that were acknowledged through another proxy, and frees their entries.
-        let is_early = is_near_limit && current.handle.is_none() && self.is_slow(now_ms);
+        let is_early = is_near_limit && current.receipt.is_none() && self.is_slow(now_ms);
         (is_due || is_early).then_some(Action::Renew(renewed_ms.max(remaining_ms)))
     }
 }
@@ -222,10 +221,10 @@ async fn renew(
 ) {
     let (invisible, started_ms) = (Duration::from_millis(invisible_ms as u64), proxy.clients.now_ms());
     let mut in_flight =
-        InFlightMessage { handle: current.handle.clone().unwrap_or(original.handle), ..original };
+        InFlightMessage { receipt: current.receipt.clone().unwrap_or(original.receipt), ..original };
     match in_flight.renew(&proxy.cluster, invisible, None, Instant::now() + CALL_TIMEOUT).await {
         Ok(()) => {
-            *current = Current { handle: Some(in_flight.handle), expires_ms: started_ms + invisible_ms }
+            *current = Current { receipt: Some(in_flight.receipt), expires_ms: started_ms + invisible_ms }
         }
         // Acknowledged through another proxy, or redelivered.
         Err(error) if error.code == Code::InvalidReceiptHandle => current.expires_ms = started_ms,

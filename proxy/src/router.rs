@@ -14,6 +14,7 @@ use crate::call::{Call, MAX_REQUEST, with_deadline};
 use crate::connection::Connection;
 use crate::error::ok;
 use crate::grpc::{self, Body, Reader};
+use crate::message::digest::DigestFormat;
 use crate::metrics::rpc_label;
 use crate::service::{ack, heartbeat, lite, recall, receive, route, send, telemetry, transaction};
 
@@ -52,7 +53,10 @@ pub fn dispatch(
 
     match name {
         "SendMessage" => unary!(send::send, max_send_size),
-        "ReceiveMessage" => receive::receive(call, reader).map(respond).boxed(),
+        "ReceiveMessage" => {
+            let language = head.headers.get("x-mq-language").map(HeaderValue::as_bytes).unwrap_or_default();
+            receive::receive(call, reader, DigestFormat::for_language(language)).map(respond).boxed()
+        }
         "AckMessage" => unary!(ack::ack, MAX_REQUEST),
         "ChangeInvisibleDuration" => unary!(ack::change, MAX_REQUEST),
         "ForwardMessageToDeadLetterQueue" => unary!(ack::dead_letter, MAX_REQUEST),

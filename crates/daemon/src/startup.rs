@@ -32,3 +32,8 @@ impl Startup {
         })
     }
 }
+
+/// Returns the number of CPUs that the process may use, but at most `max`.
+pub fn cpus_up_to(max: u64) -> u64 {
+    max.min(std::thread::available_parallelism().map_or(1, usize::from) as u64)
+}

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use daemon::logs::LogFormat;
-use daemon::startup::Startup;
+use daemon::startup::{Startup, cpus_up_to};
 use remoting::Networks;
 use remoting::networks::ParseNetworksError;
 use settings::{Binding, Custom, Reader, config_struct, frontend as key, unprinted};
@@ -20,7 +20,7 @@ config_struct! {
         pub dead_peer_timeout: Duration = key::deadPeerTimeoutSeconds,
         pub log_format: LogFormat = key::logFormat.variants(LogFormat::ALL),
         pub log_level: String = key::logLevel,
-        pub worker_threads: usize = key::workerThreads.with_default(default_worker_threads()),
+        pub worker_threads: usize = key::workerThreads.with_default(cpus_up_to(key::workerThreads.default)),
         pub proxy_protocol_from: Networks = key::proxyProtocolFrom
             .parsed(ParseNetworksError, |text| text.parse().ok(), Networks::to_string)
             .or(Networks::private),
@@ -64,9 +64,4 @@ fn name_servers(read: &mut Reader<'_>) -> Vec<String> {
         read.reject("namesrvAddr", "host:port, several separated by ;");
     }
     list
-}
-
-fn default_worker_threads() -> u64 {
-    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-    key::workerThreads.default.min(cpus as u64)
 }

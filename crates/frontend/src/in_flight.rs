@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::cluster::server::Request;
 use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::error::{Code, ResponseError, Result, require};
-use crate::receipt::{Receipt, record_at};
+use crate::receipt::{OwnedReceipt, Receipt, record_at};
 use crate::throttle::Throttle;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -19,18 +19,13 @@ pub struct InFlightMessage {
     pub topic: String,
     pub group: String,
     pub lite_topic: Option<String>,
-    pub handle: String,
+    pub receipt: OwnedReceipt,
 }
 
 impl InFlightMessage {
-    /// Parses the receipt handle.
-    pub fn receipt(&self) -> Result<Receipt<'_>> {
-        Receipt::parse(&self.handle).ok_or_else(|| {
-            ResponseError::new(
-                Code::InvalidReceiptHandle,
-                format_args!("\"{:.200}\" is not a receipt handle", self.handle),
-            )
-        })
+    /// Returns the broker's part of the receipt.
+    pub fn handle(&self) -> Handle<'_> {
+        self.receipt.view().handle
     }
 
     pub async fn ack(&self, cluster: &Cluster, deadline: Instant) -> Result<()> {
@@ -45,7 +40,7 @@ impl InFlightMessage {
         invisible_ms: i64,
         suspend: bool,
         deadline: Instant,
-    ) -> Result<String> {
+    ) -> Result<OwnedReceipt> {
         self.change(cluster, invisible_ms, &[("suspend", &suspend.to_string())], deadline).await
     }
 
@@ -69,13 +64,13 @@ impl InFlightMessage {
         invisible_ms: i64,
         extra_fields: &[(&str, &str)],
         deadline: Instant,
-    ) -> Result<String> {
+    ) -> Result<OwnedReceipt> {
         let invisible = invisible_ms.to_string();
         let fields = [&[("invisibleTime", &*invisible)], extra_fields].concat();
         let response =
             self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &fields, deadline).await?;
         let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(ResponseError::internal)?;
-        let old = self.receipt()?;
+        let old = self.receipt.view();
         let handle = Handle {
             start_offset: old.handle.queue_offset,
             popped_ms: reply.pop_time,
@@ -83,7 +78,7 @@ impl InFlightMessage {
             revive_queue: reply.revive_qid,
             ..old.handle
         };
-        Ok(Receipt { handle, ..old }.to_string())
+        Ok(OwnedReceipt::of(Receipt { handle, ..old }))
     }
 
     /// Keeps the message invisible for `time` from now, and replaces its handle. With Gantry's brokers, the old handle
@@ -99,7 +94,7 @@ impl InFlightMessage {
         let fields = Vec::from_iter(
             holder.as_deref().map(|holder| ("holder", holder)).into_iter().chain([("renew", "true")]),
         );
-        self.handle = self.change(cluster, time.as_millis() as i64, &fields, deadline).await?;
+        self.receipt = self.change(cluster, time.as_millis() as i64, &fields, deadline).await?;
         Ok(())
     }
 
@@ -111,7 +106,7 @@ impl InFlightMessage {
     /// Moves the message to the dead letter queue. Acknowledges it only after the dead letter is stored. The message
     /// counts as received for `throttle`, because a client may repeat this with one handle.
     pub async fn dead_letter(&self, cluster: &Cluster, throttle: &Throttle, deadline: Instant) -> Result<()> {
-        let Receipt { handle, physical } = self.receipt()?;
+        let Receipt { handle, physical } = self.receipt.view();
         let id = self.check_position(cluster, throttle, deadline).await?;
         let fields = SendMessageBack {
             offset: physical,
@@ -144,7 +139,7 @@ impl InFlightMessage {
         throttle: &Throttle,
         deadline: Instant,
     ) -> Result<String> {
-        let Receipt { handle, physical } = self.receipt()?;
+        let Receipt { handle, physical } = self.receipt.view();
         let (topic, offset) = (handle.source.topic(&self.topic, &self.group), physical.to_string());
         let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
         let body = cluster
@@ -174,12 +169,12 @@ impl InFlightMessage {
         extra_fields: &[(&str, &str)],
         deadline: Instant,
     ) -> Result<Response> {
-        let handle = self.receipt()?.handle;
+        let handle = self.handle();
         let fields = AckMessage {
             consumer_group: self.group.as_str().into(),
             topic: handle.source.topic(&self.topic, &self.group).into(),
             queue_id: handle.queue_id as i32,
-            extra_info: handle.to_string().into(),
+            extra_info: handle.encode().into(),
             offset: handle.queue_offset as i64,
             lite_topic: self.lite_topic.as_deref().map(Into::into),
         };

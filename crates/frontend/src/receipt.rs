@@ -3,11 +3,11 @@
 use std::fmt;
 
 use protocol::message::{self, Decoded, Record};
-use protocol::pop::{Handle, Source};
+use protocol::pop::{self, Handle, Source};
 use protocol::properties::{self, names};
 use protocol::requests::PopMessageReply;
 
-use crate::error::{ResponseError, Result};
+use crate::error::{Code, ResponseError, Result};
 
 /// Decodes the record at `position` in a broker's response body.
 pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>> {
@@ -18,7 +18,7 @@ pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>> {
 }
 
 /// A broker's handle and the record's physical offset, in the format of Java's proxy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Receipt<'a> {
     pub handle: Handle<'a>,
     pub physical: i64,
@@ -26,14 +26,29 @@ pub struct Receipt<'a> {
 
 impl<'a> Receipt<'a> {
     pub fn parse(text: &'a str) -> Option<Receipt<'a>> {
-        Some(Receipt { handle: Handle::parse(text)?, physical: text.split(' ').nth(8)?.parse().ok()? })
+        let mut fields = pop::fields(text);
+        Some(Receipt { handle: Handle::from_fields(&mut fields)?, physical: fields.next()?.parse().ok()? })
+    }
+
+    /// Returns the receipt handle that clients get.
+    pub fn encode(&self) -> String {
+        let mut text = self.handle.encode();
+        pop::push_field(&mut text, self.physical);
+        text
     }
 
     /// Returns the receipt of a popped record, and how often it was delivered before.
     pub fn popped(reply: &PopMessageReply, broker_name: &'a str, record: &Record<'a>) -> (Receipt<'a>, i32) {
-        let (source, queue, offset) = (Source::of(record.topic), record.queue_id, record.queue_offset);
-        let prefix = format!("{} {queue} ", source as u8);
-        let start = entry(&reply.start_offset_info, &prefix);
+        let source = Source::of(record.topic);
+        let queue = record.queue_id;
+        let offset = record.queue_offset;
+        let is_queue = |key: &str| key.parse() == Ok(queue);
+        let is_message = |key: &str| {
+            let parts = key.strip_prefix("qo").and_then(|rest| rest.split_once('%'));
+            parts.is_some_and(|(queue, at)| is_queue(queue) && at.parse() == Ok(offset))
+        };
+
+        let start = entry(&reply.start_offset_info, source, is_queue);
         // A retry carries the original topic and its own handle. A handle with a different pop time was set by a
         // producer.
         let embedded = properties::get(record.properties, names::POP_HANDLE).and_then(Handle::parse);
@@ -43,9 +58,10 @@ impl<'a> Receipt<'a> {
             queue_id: queue as u32,
             ..handle(reply, broker_name, offset as u64)
         });
-        let (counts, source) = (&reply.order_count_info, handle.source as u8);
-        let count = entry(counts, &format!("{source} qo{queue}%{offset} "))
-            .or_else(|| entry(counts, &format!("{source} {queue} ")));
+
+        let counts = &reply.order_count_info;
+        let count =
+            entry(counts, handle.source, is_message).or_else(|| entry(counts, handle.source, is_queue));
         let prior_deliveries =
             count.filter(|count| *count > 0).map_or(record.reconsume_times, |count| count as i32);
         (Receipt { handle, physical: record.physical_offset }, prior_deliveries)
@@ -70,9 +86,32 @@ impl<'a> Receipt<'a> {
     }
 }
 
-impl fmt::Display for Receipt<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.handle, self.physical)
+/// A parsed receipt that outlives its request or response.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct OwnedReceipt {
+    broker_name: Box<str>,
+    /// The receipt with an empty broker name.
+    numbers: Receipt<'static>,
+}
+
+impl OwnedReceipt {
+    pub fn of(Receipt { handle, physical }: Receipt<'_>) -> OwnedReceipt {
+        let numbers = Receipt { handle: Handle { broker_name: "", ..handle }, physical };
+        OwnedReceipt { broker_name: handle.broker_name.into(), numbers }
+    }
+
+    /// Parses the receipt handle that a client has sent.
+    pub fn parse(text: &str) -> Result<OwnedReceipt> {
+        Receipt::parse(text).map(OwnedReceipt::of).ok_or_else(|| {
+            ResponseError::new(
+                Code::InvalidReceiptHandle,
+                format_args!("\"{text:.200}\" is not a receipt handle"),
+            )
+        })
+    }
+
+    pub fn view(&self) -> Receipt<'_> {
+        Receipt { handle: Handle { broker_name: &self.broker_name, ..self.numbers.handle }, ..self.numbers }
     }
 }
 
@@ -89,8 +128,13 @@ fn handle<'a>(reply: &PopMessageReply, broker_name: &'a str, queue_offset: u64) 
     }
 }
 
-fn entry(list: &Option<String>, prefix: &str) -> Option<i64> {
-    list.as_ref()?.split(';').find_map(|entry| entry.strip_prefix(prefix)?.parse().ok())
+/// Looks up a value in a field of a pop response, which has the form `source key value;source key value`.
+fn entry(list: &Option<String>, source: Source, is_key: impl Fn(&str) -> bool) -> Option<i64> {
+    list.as_ref()?.split(';').find_map(|entry| {
+        let mut fields = pop::fields(entry);
+        let is_match = Source::parse(fields.next()?) == Some(source) && is_key(fields.next()?);
+        if is_match { fields.next()?.parse().ok() } else { None }
+    })
 }
 
 /// The location of a half message. It serves as the transaction id if the broker cannot find the message by its id.
@@ -140,14 +184,21 @@ mod tests {
         message::assign(&mut bytes, 5, 900, 0);
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { panic!() };
         let (receipt, prior_deliveries) = Receipt::popped(&reply, "a", &record);
-        assert_eq!(Receipt::parse(&receipt.to_string()), Some(receipt));
-        (receipt.to_string(), prior_deliveries)
+        assert_eq!(OwnedReceipt::parse(&receipt.encode()).unwrap().view(), receipt);
+        (receipt.encode(), prior_deliveries)
     }
 
     #[test]
     fn receipt_uses_the_start_offset_of_its_own_queue() {
         assert_eq!(popped(1, ""), ("4 100 60 7 0 a 1 5 900".into(), 0));
         assert_eq!(popped(11, ""), ("3 100 60 7 0 a 11 5 900".into(), 2));
+    }
+
+    #[test]
+    fn receipt_needs_nine_fields_and_ignores_further_ones() {
+        let parse = |rest| Receipt::parse(&format!("4 100 60 7 0 a 1{rest}")).map(|receipt| receipt.physical);
+        assert_eq!(["", " 5", " 5 ", " 5 x", "  5 900"].map(parse), [None; 5]);
+        assert_eq!([" 5 900", " 5 900 x", " 5 -1"].map(parse), [900, 900, -1].map(Some));
     }
 
     #[test]

@@ -144,11 +144,13 @@ impl<'a> ExtFields<'a> {
         });
     }
 
-    /// Returns one field by name. For rare requests; typed headers read all fields in one pass.
+    /// Returns one field by name. Each call visits all fields, so use a typed header to read several.
     pub fn get(&self, name: &str) -> Option<Cow<'a, str>> {
         let mut found = None;
-        self.visit(|key, value| {
-            if key == name {
+        self.visit_raw(|key, value| {
+            if key == name.as_bytes()
+                && let Some(value) = value.text()
+            {
                 found = Some(value);
             }
         });

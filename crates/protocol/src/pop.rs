@@ -10,9 +10,11 @@ pub const ORDERLY: i32 = 999;
 pub const HOLDER_PREFIX: &str = "holder:";
 /// Maximum number of messages per pop.
 pub const MAX_MESSAGES: i32 = 32;
+/// Bytes that usually suffice for the numbers and spaces of a handle, including the field that a proxy appends.
+const USUAL_NUMBERS_LEN: usize = 72;
 
 /// The kind of topic that stores a popped message. The discriminant is its value in handles and responses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Source {
     /// The requested topic itself.
     Topic = 0,
@@ -77,7 +79,7 @@ fn separator(group_and_topic: &str) -> char {
 }
 
 /// A receipt handle, which identifies one delivery of a message. Encoded as these fields separated by spaces.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Handle<'a> {
     /// First queue offset of the batch.
     pub start_offset: u64,
@@ -100,7 +102,11 @@ pub struct Handle<'a> {
 impl<'a> Handle<'a> {
     /// Parses a handle. The last field may be missing, and proxies add a ninth.
     pub fn parse(text: &'a str) -> Option<Handle<'a>> {
-        let mut fields = text.split(' ');
+        Handle::from_fields(&mut fields(text))
+    }
+
+    /// Reads a handle from the front of its [`fields`], and leaves any further ones.
+    pub fn from_fields(fields: &mut impl Iterator<Item = &'a str>) -> Option<Handle<'a>> {
         let start_offset = fields.next()?.parse().ok()?;
         Some(Handle {
             start_offset,
@@ -114,6 +120,21 @@ impl<'a> Handle<'a> {
         })
     }
 
+    /// Returns the text of the handle. Runs for every message, and takes far fewer instructions than `format!`.
+    pub fn encode(&self) -> String {
+        let mut text = String::with_capacity(USUAL_NUMBERS_LEN + self.broker_name.len());
+        text.push_str(itoa::Buffer::new().format(self.start_offset));
+        push_field(&mut text, self.popped_ms);
+        push_field(&mut text, self.invisible_ms);
+        push_field(&mut text, self.revive_queue);
+        push_field(&mut text, self.source as u8);
+        text.push(' ');
+        text.push_str(self.broker_name);
+        push_field(&mut text, self.queue_id);
+        push_field(&mut text, self.queue_offset);
+        text
+    }
+
     /// Returns whether the invisible time has elapsed.
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.popped_ms.saturating_add(self.invisible_ms) <= now_ms
@@ -122,9 +143,26 @@ impl<'a> Handle<'a> {
 
 impl fmt::Display for Handle<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} {} {} ", self.start_offset, self.popped_ms, self.invisible_ms, self.revive_queue)?;
-        write!(f, "{} {} {} {}", self.source as u8, self.broker_name, self.queue_id, self.queue_offset)
+        f.write_str(&self.encode())
     }
+}
+
+/// Splits a handle, or an entry of a pop response, at its spaces. The fields are too short for the search of
+/// `str::split` to pay.
+pub fn fields(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = Some(text);
+    std::iter::from_fn(move || {
+        let text = rest?;
+        let end = text.bytes().position(|byte| byte == b' ').unwrap_or(text.len());
+        rest = text.get(end + 1..);
+        text.get(..end)
+    })
+}
+
+/// Appends a space and a number to a handle.
+pub fn push_field(handle: &mut String, number: impl itoa::Integer) {
+    handle.push(' ');
+    handle.push_str(itoa::Buffer::new().format(number));
 }
 
 #[cfg(test)]
@@ -139,6 +177,19 @@ mod tests {
         assert_eq!(handle.to_string(), text);
         assert_eq!(Handle::parse(&format!("{text} 4096")), Some(handle));
         assert_eq!(["", "5 1 1 0 3 b 0 5", "5 1 1 0 0 b"].map(Handle::parse), [None; 3]);
+    }
+
+    #[test]
+    fn extreme_values_of_a_handle_round_trip() {
+        let text = format!("{0} {1} {2} -1 1 é {3} {0}", u64::MAX, i64::MIN, i64::MAX, u32::MAX);
+        assert_eq!(Handle::parse(&text).unwrap().encode(), text);
+    }
+
+    #[test]
+    fn fields_are_split_as_by_the_standard_library() {
+        for text in ["", " ", "a", "a ", " a", "a  b", "é ü"] {
+            assert_eq!(Vec::from_iter(fields(text)), Vec::from_iter(text.split(' ')));
+        }
     }
 
     #[test]

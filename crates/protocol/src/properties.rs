@@ -61,10 +61,26 @@ pub mod names {
 
 /// Iterates over the entries. A pair counts only when its name is not empty; the last separator is optional.
 pub fn entries(properties: &str) -> impl Iterator<Item = (&str, &str)> {
-    properties.split(ENTRY_END as char).filter_map(|entry| {
-        let at = entry.find(NAME_VALUE as char)?;
-        (at > 0).then(|| (&entry[..at], &entry[at + 1..]))
+    let mut rest = properties;
+    std::iter::from_fn(move || {
+        while !rest.is_empty() {
+            let entry = take_entry(&mut rest);
+            if let Some(at @ 1..) = memchr(NAME_VALUE, entry.as_bytes()) {
+                return Some((&entry[..at], &entry[at + 1..]));
+            }
+        }
+        None
     })
+}
+
+/// Removes the first entry and its separator from `rest`, and returns the entry.
+#[inline(always)]
+fn take_entry<'p>(rest: &mut &'p str) -> &'p str {
+    let end = memchr(ENTRY_END, rest.as_bytes()).unwrap_or(rest.len());
+    // Separators are ASCII, so every split is at a character boundary.
+    let (entry, after) = rest.split_at(end);
+    *rest = after.get(1..).unwrap_or("");
+    entry
 }
 
 /// Returns the value of a name; the last one wins, as in Java's map.
@@ -101,11 +117,7 @@ pub fn reserved(properties: &str) -> Reserved<'_> {
     let mut r = Reserved::default();
     let mut rest = properties;
     while !rest.is_empty() {
-        let end = memchr(ENTRY_END, rest.as_bytes()).unwrap_or(rest.len());
-        // Separators are ASCII, so every split is at a character boundary.
-        let (entry, after) = rest.split_at(end);
-        rest = after.get(1..).unwrap_or("");
-        r.set(entry);
+        r.set(take_entry(&mut rest));
     }
     r
 }

@@ -16,7 +16,7 @@ use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::in_flight::InFlightMessage;
 use frontend::now_ms;
-use frontend::receipt::{Receipt, record_at};
+use frontend::receipt::{OwnedReceipt, Receipt, record_at};
 use futures::future::join_all;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::pop::{HOLDER_PREFIX, MAX_MESSAGES};
@@ -177,11 +177,11 @@ impl Reader {
                     source: receipt.handle.source,
                     physical: receipt.physical,
                 };
-                let handle = receipt.to_string();
+                let receipt = OwnedReceipt::of(receipt);
                 InFlightGuard::new(
                     &self.gateway,
                     &self.bytes,
-                    InFlightMessage { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
+                    InFlightMessage { topic: topic.clone(), group: group.clone(), lite_topic: None, receipt },
                     location,
                     Some(holder.clone()),
                 )

@@ -11,7 +11,7 @@ use frontend::cluster::server::Request;
 use frontend::error::{Code, ResponseError, Result};
 use frontend::in_flight::InFlightMessage;
 use frontend::now_ms;
-use frontend::receipt::{Receipt, record_at};
+use frontend::receipt::{OwnedReceipt, Receipt, record_at};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -242,12 +242,11 @@ impl Readers {
                 source: receipt.handle.source,
                 physical: record.physical_offset,
             };
-            let handle = receipt.to_string();
             let message = InFlightMessage {
                 topic: topic.to_owned(),
                 group: self.share.group.clone(),
                 lite_topic: None,
-                handle,
+                receipt: OwnedReceipt::of(receipt),
             };
             self.load.send_modify(|load| load.popped += 1);
             let popped = Box::new(Popped {

@@ -1,15 +1,17 @@
 //! Converts a stored record to the message format of the SDKs.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
 use frontend::receipt::record_at;
-use md5::{Digest as _, Md5};
-use protocol::message::{Record, SYS_COMPRESSED};
+use protocol::message::{BODY_CRC_MASK, Record, SYS_COMPRESSED, crc32};
 use protocol::properties::{self, names};
 
+use super::digest::{self, DigestFormat};
 use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, type_of};
 use crate::error::Result;
 use crate::time::timestamp;
-use crate::v2::{Digest, DigestType, Encoding, Message, Resource, SystemProperties};
+use crate::v2::{Digest, Encoding, Message, Resource, SystemProperties};
 
 /// A record and its bytes.
 pub struct Stored<'a> {
@@ -24,21 +26,74 @@ impl<'a> Stored<'a> {
         Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
     }
 
-    /// Converts the record to a message of `topic`, which differs from the record's topic for a retry.
-    pub fn message(&self, topic: &str, receipt_handle: Option<String>) -> Message {
-        let record = &self.record;
-        let (body, encoding, checksum) = match self.content() {
-            Some((body, encoding)) => (body.clone(), encoding, md5_hex(&body)),
-            // A digest that cannot match makes the SDK treat it as corrupted.
-            None => (self.bytes.slice_ref(record.body), Encoding::Identity, "0".repeat(32)),
+    /// Converts the record to a message of `topic` that has no receipt handle, and that every SDK accepts.
+    pub fn message(&self, topic: &str) -> Message {
+        Converter::new(topic, DigestFormat::Md5).message(self, None)
+    }
+
+    /// Returns the body to send, or `None` if it is corrupt. The gRPC API supports only gzip, so other compression by
+    /// remoting producers is decompressed here.
+    fn content(&self, format: DigestFormat) -> Option<Content> {
+        let Record { body, body_crc, sys_flag, .. } = self.record;
+        let encoding = match body {
+            _ if sys_flag & SYS_COMPRESSED == 0 => Encoding::Identity,
+            [0x1f, 0x8b, ..] => Encoding::Gzip,
+            _ => return self.decompressed(format),
         };
+
+        let crc = crc32(body);
+        // Java brokers store no checksum with the messages of a batch.
+        let is_intact = body_crc == 0 || body_crc == crc & BODY_CRC_MASK;
+        is_intact.then(|| Content {
+            body: self.bytes.slice_ref(body),
+            encoding,
+            digest: format.digest(body, || crc),
+        })
+    }
+
+    fn decompressed(&self, format: DigestFormat) -> Option<Content> {
+        let decoded = client::message::read_records(&self.bytes, "").messages.pop()?;
+        let body = decoded.damage.is_none().then_some(decoded.body)?;
+        let digest = format.digest(&body, || crc32(&body));
+        Some(Content { body, encoding: Encoding::Identity, digest })
+    }
+}
+
+struct Content {
+    body: Bytes,
+    encoding: Encoding,
+    digest: Digest,
+}
+
+/// Converts the records of one response.
+pub struct Converter<'a> {
+    /// The requested topic, which differs from the record's topic for a retry.
+    topic: &'a str,
+    format: DigestFormat,
+    /// Formatting an address is slow, and the records of a response nearly always have the same one.
+    last_store_host: Option<(SocketAddr, String)>,
+}
+
+impl<'a> Converter<'a> {
+    pub fn new(topic: &'a str, format: DigestFormat) -> Converter<'a> {
+        Converter { topic, format, last_store_host: None }
+    }
+
+    pub fn message(&mut self, stored: &Stored<'_>, receipt_handle: Option<String>) -> Message {
+        let record = &stored.record;
+        let Content { body, encoding, digest } = stored.content(self.format).unwrap_or_else(|| Content {
+            body: stored.bytes.slice_ref(record.body),
+            encoding: Encoding::Identity,
+            digest: digest::mismatching(),
+        });
+
         let mut system = SystemProperties {
-            body_digest: Some(Digest { r#type: DigestType::Md5.into(), checksum }),
+            body_digest: Some(digest),
             body_encoding: encoding.into(),
             message_type: type_of(record.properties).into(),
             born_timestamp: Some(timestamp(record.born_timestamp)),
             store_timestamp: Some(timestamp(record.store_timestamp)),
-            store_host: record.store_host.to_string(),
+            store_host: self.store_host(record.store_host),
             receipt_handle,
             queue_id: record.queue_id,
             queue_offset: Some(record.queue_offset),
@@ -62,24 +117,14 @@ impl<'a> Stored<'a> {
         if system.born_host.is_empty() {
             system.born_host = record.born_host.ip().to_string();
         }
-        let topic = Resource { name: topic.to_owned(), ..Resource::default() };
+        let topic = Resource { name: self.topic.to_owned(), ..Resource::default() };
         Message { topic: Some(topic), system_properties: Some(system), ..message }
     }
 
-    /// Returns the body and its encoding, or `None` if it is corrupt. The gRPC API supports only gzip, so other
-    /// compression by remoting producers is decompressed here.
-    fn content(&self) -> Option<(Bytes, Encoding)> {
-        let encoding = match self.record.body {
-            _ if self.record.sys_flag & SYS_COMPRESSED == 0 => Encoding::Identity,
-            [0x1f, 0x8b, ..] => Encoding::Gzip,
-            _ => {
-                let decoded = client::message::read_records(&self.bytes, "").messages.pop()?;
-                return decoded.damage.is_none().then_some((decoded.body, Encoding::Identity));
-            }
-        };
-        // Java brokers store no checksum with the messages of a batch.
-        let is_intact = self.record.body_crc == 0 || self.record.intact();
-        is_intact.then(|| (self.bytes.slice_ref(self.record.body), encoding))
+    fn store_host(&mut self, addr: SocketAddr) -> String {
+        self.last_store_host.take_if(|(known, _)| *known != addr);
+        let (_, text) = self.last_store_host.get_or_insert_with(|| (addr, addr.to_string()));
+        text.clone()
     }
 }
 
@@ -105,9 +150,4 @@ fn set(system: &mut SystemProperties, name: &str, value: &str) {
         BORN_TIMESTAMP => system.born_timestamp = time().or(system.born_timestamp),
         _ => {}
     }
-}
-
-/// Returns the MD5 digest in upper-case hexadecimal: the one body checksum that all SDKs agree on.
-pub(super) fn md5_hex(bytes: &[u8]) -> String {
-    format!("{:032X}", u128::from_be_bytes(Md5::digest(bytes).into()))
 }

@@ -1,9 +1,9 @@
 use bytes::Bytes;
 use protocol::message::NewRecord;
 
+use super::digest::{DigestFormat, md5_hex};
 use super::inbound::Inbound;
-use super::outbound::Stored;
-use super::outbound::md5_hex;
+use super::outbound::{Converter, Stored};
 use crate::config::tests::defaults;
 use crate::error::Code;
 use crate::time::timestamp;
@@ -31,10 +31,14 @@ fn message(change: fn(&mut SystemProperties)) -> Message {
 }
 
 fn deliver(record: NewRecord<'_>, damage: fn(&mut [u8])) -> Message {
+    convert(&mut Converter::new("T", DigestFormat::Md5), record, damage)
+}
+
+fn convert(converter: &mut Converter<'_>, record: NewRecord<'_>, damage: fn(&mut [u8])) -> Message {
     let mut bytes = Vec::new();
     record.encode(&mut bytes);
     damage(&mut bytes);
-    Stored::at(&Bytes::from(bytes), 0).unwrap().message("T", None)
+    converter.message(&Stored::at(&Bytes::from(bytes), 0).unwrap(), None)
 }
 
 #[test]
@@ -105,6 +109,32 @@ fn zlib_is_inflated_and_a_damaged_body_gets_no_valid_digest() {
         body_and_checksum(deliver(NewRecord::of("T", 0, b"abc"), |bytes| bytes[88] = b'x')),
         ("xbc".into(), "0".repeat(32))
     );
+}
+
+#[test]
+fn crc_digest_has_all_32_bits_and_covers_the_body_as_it_is_sent() {
+    let checksum = |sys_flag, body: &[u8], damage: fn(&mut [u8])| {
+        let record = NewRecord { sys_flag, ..NewRecord::of("T", 0, body) };
+        let message = convert(&mut Converter::new("T", DigestFormat::Crc32), record, damage);
+        message.system_properties.unwrap().body_digest.unwrap().checksum
+    };
+    let zlib_of_abc = &[120, 156, 75, 76, 74, 6, 0, 2, 77, 1, 39];
+
+    assert_eq!(checksum(0, b"a", |_| ()), "E8B7BE43");
+    assert_eq!(checksum(0, b"", |_| ()), "0");
+    assert_eq!(checksum(1, zlib_of_abc, |_| ()), "352441C2");
+    assert_eq!(checksum(1, b"\x1f\x8bgzip", |_| ()), "9ED91380");
+    assert_eq!(checksum(0, b"a", |bytes| bytes[8..12].fill(0)), "E8B7BE43", "stored without a CRC");
+    assert_eq!(checksum(0, b"a", |bytes| bytes[88] = b'x'), "0".repeat(32), "damaged");
+}
+
+#[test]
+fn each_message_of_a_response_has_its_own_store_host() {
+    let mut converter = Converter::new("T", DigestFormat::Md5);
+    for host in ["127.0.0.1:1", "127.0.0.1:1", "127.0.0.1:2", "[::1]:2"] {
+        let record = NewRecord { store_host: host.parse().unwrap(), ..NewRecord::of("T", 0, b"x") };
+        assert_eq!(convert(&mut converter, record, |_| ()).system_properties.unwrap().store_host, host);
+    }
 }
 
 #[test]

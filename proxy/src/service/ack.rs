@@ -9,6 +9,7 @@ use crate::call::Call;
 use crate::error::{Code, Result, ok, overall, require};
 use crate::in_flight::InFlightMessage;
 use crate::names;
+use crate::receipt::OwnedReceipt;
 use crate::time::{duration_ms, now_ms};
 use crate::v2::{
     AckMessageEntry, AckMessageRequest, AckMessageResponse, AckMessageResultEntry,
@@ -23,11 +24,18 @@ const MAX_CONCURRENT_ACKS: usize = 64;
 pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse> {
     let consumer = Consumer::authorize(call, &request.topic, &request.group)?;
     require!(!request.entries.is_empty(), BadRequest, "the request has no entries");
-    let entries: Vec<_> = stream::iter(request.entries)
-        .map(|entry| consumer.ack(entry))
-        .buffered(MAX_CONCURRENT_ACKS)
-        .collect()
-        .await;
+
+    let entries = match <[_; 1]>::try_from(request.entries) {
+        // The SDKs acknowledge one message per call, which needs no queue of futures.
+        Ok([entry]) => vec![consumer.ack(entry).await],
+        Err(entries) => {
+            stream::iter(entries)
+                .map(|entry| consumer.ack(entry))
+                .buffered(MAX_CONCURRENT_ACKS)
+                .collect()
+                .await
+        }
+    };
     Ok(AckMessageResponse { status: overall(entries.iter().flat_map(|entry| &entry.status)), entries })
 }
 
@@ -43,7 +51,9 @@ pub async fn change(
         popped.change_invisible_time(call.cluster(), invisible_ms, request.suspend(), call.deadline).await
     };
     Ok(match changed.await {
-        Ok(receipt_handle) => ChangeInvisibleDurationResponse { status: None, receipt_handle },
+        Ok(receipt) => {
+            ChangeInvisibleDurationResponse { status: None, receipt_handle: receipt.view().encode() }
+        }
         // Java's client stores the receipt handle before it checks the status.
         Err(error) => ChangeInvisibleDurationResponse {
             status: Some(error.into()),
@@ -89,10 +99,13 @@ impl<'a> Consumer<'a> {
     /// Calls [`Consumer::release`] and fails if the handle has expired, which a Java broker would not report.
     async fn release_unexpired(&self, handle: &str, lite_topic: &str) -> Result<InFlightMessage> {
         let mut popped = self.release(handle, lite_topic).await?;
-        let (call, handle) = (self.call, popped.receipt()?.handle);
+        if !popped.handle().is_expired(now_ms()) {
+            return Ok(popped);
+        }
+
+        let call = self.call;
         // Another proxy may have renewed the message. A renewal by zero returns the current handle and changes nothing.
-        if handle.is_expired(now_ms())
-            && Box::pin(call.proxy().presence.is_supported_by(handle.broker_name, call.deadline)).await?
+        if Box::pin(call.proxy().presence.is_supported_by(popped.handle().broker_name, call.deadline)).await?
             && let Err(error) =
                 Box::pin(popped.renew(call.cluster(), Duration::ZERO, None, call.deadline)).await
             && matches!(error.code, Code::ProxyTimeout | Code::TooManyRequests)
@@ -100,7 +113,7 @@ impl<'a> Consumer<'a> {
             return Err(error);
         }
         require!(
-            !popped.receipt()?.handle.is_expired(now_ms()),
+            !popped.handle().is_expired(now_ms()),
             InvalidReceiptHandle,
             "INVALID_RECEIPT_HANDLE: the receipt handle has expired"
         );
@@ -115,9 +128,9 @@ impl<'a> Consumer<'a> {
             topic: self.topic.to_owned(),
             group: self.group.to_owned(),
             lite_topic,
-            handle: handle.to_owned(),
+            receipt: OwnedReceipt::parse(handle)?,
         };
-        let broker = popped.receipt()?.handle.broker_name;
+        let broker = popped.handle().broker_name;
         require!(
             self.call.cluster().has_broker(broker, self.topic).await?,
             InvalidReceiptHandle,

@@ -20,9 +20,10 @@ use crate::cluster::server::{Failure, Request};
 use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::error::{Code, ResponseError, Result};
 use crate::in_flight::InFlightMessage;
-use crate::message::outbound::Stored;
+use crate::message::digest::DigestFormat;
+use crate::message::outbound::{Converter, Stored};
 use crate::names::Filter;
-use crate::receipt::Receipt;
+use crate::receipt::{OwnedReceipt, Receipt};
 use crate::time::now_ms;
 use crate::v2::Message;
 use crate::watches::Subscription;
@@ -38,6 +39,7 @@ pub struct Pop {
     /// The broker group that the client named, if any.
     pub broker: String,
     pub filter: Filter,
+    pub digest: DigestFormat,
     pub max_messages: i32,
     pub invisible_ms: i64,
     pub is_push: bool,
@@ -190,26 +192,31 @@ impl Pop {
 
     fn partition(&self, call: &Call, broker: &str, response: &Response) -> Result<(Delivery, Undelivered)> {
         let reply = read_reply(response)?;
-        let mut delivery =
-            Delivery { cluster: call.cluster().clone(), messages: Vec::new(), in_flight: Vec::new() };
-        let (mut undelivered, mut position, mut size) = (Vec::new(), 0, 0);
+        let mut converter = Converter::new(&self.topic_name, self.digest);
+        let mut delivery = Delivery {
+            cluster: call.cluster().clone(),
+            messages: Vec::with_capacity(self.max_messages as usize),
+            in_flight: Vec::with_capacity(self.max_messages as usize),
+        };
+        let mut undelivered = Vec::new();
+        let mut position = 0;
+        let mut size = 0;
+
         while position < response.body.len() {
             let mut stored = Stored::at(&response.body, position)?;
             position += stored.record.total_size;
             let popped =
                 self.to_in_flight(&reply, broker, &mut stored, delivery.in_flight.len() + undelivered.len())?;
-            if !self.filter.matches_tag(properties::get(stored.record.properties, names::TAGS)) {
+            if !self.filter.matches_tag(stored.record.properties) {
                 undelivered.push((UndeliveredAction::Skip, popped));
             } else if stored.record.reconsume_times > self.group.retry_max_times && self.may_dead_letter() {
                 undelivered.push((UndeliveredAction::DeadLetter, popped));
             } else if size > MAX_DELIVERY_BYTES {
                 undelivered.push((UndeliveredAction::Release, popped));
             } else {
-                size += delivery
-                    .messages
-                    .push_mut(stored.message(&self.topic_name, Some(popped.handle.clone())))
-                    .body
-                    .len();
+                let message = converter.message(&stored, Some(popped.receipt.view().encode()));
+                size += message.body.len();
+                delivery.messages.push(message);
                 delivery.in_flight.push(popped);
             }
         }
@@ -246,7 +253,7 @@ impl Pop {
                 .then(|| properties::get(record.properties, names::LITE_TOPIC))
                 .flatten()
                 .map(str::to_owned),
-            handle: receipt.to_string(),
+            receipt: OwnedReceipt::of(receipt),
         })
     }
 }

@@ -14,6 +14,7 @@ use crate::Config;
 use crate::call::{Call, MAX_REQUEST, with_deadline};
 use crate::error::{Code, ResponseError, Result, ok, require};
 use crate::grpc::{Body, Reader};
+use crate::message::digest::DigestFormat;
 use crate::names::{self, Filter};
 use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
@@ -26,9 +27,9 @@ const MARGIN: Duration = Duration::from_millis(700);
 /// shared connection.
 const MAX_RECEIVE_REQUEST: usize = MAX_REQUEST / 16;
 
-pub async fn receive(mut call: Call, reader: Reader) -> Body {
+pub async fn receive(mut call: Call, reader: Reader, digest: DigestFormat) -> Body {
     // Boxed, so that its memory is freed before the long poll.
-    let pop = Box::pin(with_deadline(call.deadline, prepare(&mut call, reader))).await;
+    let pop = Box::pin(with_deadline(call.deadline, prepare(&mut call, reader, digest))).await;
     let call = Arc::new(call);
     let received = match pop {
         Ok(pop) => wait(&call, pop).await,
@@ -44,7 +45,7 @@ pub async fn receive(mut call: Call, reader: Reader) -> Body {
     call.encode(&responses)
 }
 
-async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>> {
+async fn prepare(call: &mut Call, reader: Reader, digest: DigestFormat) -> Result<Box<Pop>> {
     let started = Instant::now();
     let (request, buffered): (ReceiveMessageRequest, _) =
         call.read_unary(reader, MAX_RECEIVE_REQUEST).await?;
@@ -72,6 +73,7 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>> {
         group,
         broker: queue.broker.unwrap_or_default().name,
         filter,
+        digest,
         max_messages: request.batch_size.clamp(1, MAX_MESSAGES),
         invisible_ms,
         is_push: request.auto_renew,

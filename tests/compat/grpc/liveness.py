@@ -49,9 +49,9 @@ class Clients:
     def subscription(self):
         return {self.topic: rocketmq.FilterExpression()}
 
-    def message(self):
+    def message(self, body: bytes = b"x") -> rocketmq.Message:
         message = rocketmq.Message()
-        message.topic, message.body = self.topic, b"x"
+        message.topic, message.body = self.topic, body
         return message
 
 
@@ -128,7 +128,17 @@ def no_receive_is_empty_while_a_master_has_a_message(clients):
                 missing.remove(message.message_id)
 
 
+def digests_are_accepted(clients: Clients) -> None:
+    producer = clients.producer()
+    consumer = clients.simple_consumer()
+    # The CRC-32 of the first starts with a zero, and that of the second has its top bit set.
+    for body in [b"c", b"a"]:
+        producer.send(clients.message(body))
+        assert [(message.body, message.corrupted) for message in consumer.receive(16, 600)] == [(body, False)]
+
+
 CHECKS = [
+    digests_are_accepted,
     message_of_a_killed_consumer_is_redelivered,
     slow_listener_gets_each_message_once,
     idle_producer_gets_transaction_checks,

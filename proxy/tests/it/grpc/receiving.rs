@@ -34,6 +34,34 @@ async fn receive_and_ack_survive_a_master_that_crashes_steps_down_or_hangs() {
 }
 
 #[tokio::test]
+async fn digest_has_the_format_of_the_clients_sdk() {
+    const MD5: &str = "4A8A08F09D37B73795649038408B5F33";
+    let mut w = Fixture::start(&[]).await;
+    let cases = [
+        ("JAVA", DigestType::Crc32, "6B9DF6F"),
+        ("PYTHON", DigestType::Crc32, "06B9DF6F"),
+        ("HTTP", DigestType::Md5, MD5),
+        ("GO", DigestType::Md5, MD5),
+        ("", DigestType::Md5, MD5),
+    ];
+
+    for (language, kind, checksum) in cases {
+        w.channel.metadata.insert("x-mq-language", language.parse().unwrap());
+        let pop = async {
+            respond_with_handle(&w.one.expect(POP).await, &stored(NewRecord { body: b"c", ..record() }))
+        };
+        let (responses, _) = tokio::join!(w.channel.start("ReceiveMessage", simple()), pop);
+
+        let mut parts = responses.unwrap().all::<ReceiveMessageResponse>().await.unwrap();
+        let Some(receive_message_response::Content::Message(message)) = parts.remove(1).content else {
+            panic!("no message for {language}: {parts:?}")
+        };
+        let expected = Digest { r#type: kind.into(), checksum: checksum.into() };
+        assert_eq!(message.system_properties.unwrap().body_digest, Some(expected));
+    }
+}
+
+#[tokio::test]
 async fn messages_of_a_cancelled_receive_are_released_without_counting_an_attempt() {
     let mut w = Fixture::start(&[]).await;
     let (received, pop) = (w.receive(push()), w.one.expect(POP).await);
