@@ -77,7 +77,7 @@ pub async fn sleep_until(at: Option<Instant>) {
 
 /// Runs blocking disk I/O without stalling the other connections on this runtime thread.
 pub fn blocking<T>(f: impl FnOnce() -> T) -> T {
-    tokio::task::block_in_place(f)
+    remoting::wake_chain::blocking(f)
 }
 
 /// Returns the broker's time, and how far the wall clock is ahead of it.

@@ -1,7 +1,6 @@
 //! Client connections: reading requests, authorizing and routing them, and sending the responses.
 
 pub mod accepted;
-mod archive_wait;
 pub mod auth;
 pub mod caller;
 pub mod client_calls;
@@ -18,6 +17,7 @@ pub mod response;
 pub mod revocation;
 pub mod router;
 pub mod session;
+mod storage_wait;
 pub mod subscription_wait;
 pub mod tenant;
 pub(crate) mod throttle;

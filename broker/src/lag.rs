@@ -9,7 +9,7 @@ use protocol::names;
 use protocol::pop::Source;
 use store::{Entry, Queue, Store};
 
-use crate::archive::cold;
+use crate::archive::cold::{self, Estimate};
 use crate::pop::Pop;
 use crate::reads::cursor::first_entry;
 use crate::tables::catalog::Catalog;
@@ -20,6 +20,8 @@ pub struct Progress {
     pub queue: Option<Arc<Queue>>,
     /// The first offset that retention has not deleted. Includes the archive only if the group is behind the disk.
     pub min: u64,
+    /// Whether `min` may be too low, because the archive has not responded yet.
+    pub is_min_pending: bool,
     /// The end of the queue. Includes unconfirmed messages: a broker group is removed once it shows no backlog.
     pub max: u64,
     /// The consumer offset, or 0 without one. For POP, the offset that the group would have if it had acknowledged in
@@ -75,11 +77,12 @@ pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: 
         };
 
         let queue = catalog.store.queue(topic, id as u32);
-        let (mut min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
-        if let Some(queue) = queue.as_ref().filter(|_| oldest < min) {
-            min = cold::first_offset_or_lower(catalog, queue);
-        }
-        Progress { queue, min, max, consumed, in_flight, oldest }
+        let (min, max) = queue.as_ref().map_or((0, 0), |queue| (queue.bounds().0, queue.next()));
+        let min = match &queue {
+            Some(queue) if oldest < min => cold::estimate_first_offset(catalog, queue),
+            _ => Estimate { value: min, is_pending: false },
+        };
+        Progress { queue, min: min.value, is_min_pending: min.is_pending, max, consumed, in_flight, oldest }
     };
 
     (0..queues).map(in_queue).collect()

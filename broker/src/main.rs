@@ -102,7 +102,7 @@ fn main() -> anyhow::Result<()> {
     let startup = Startup {
         log_format: base.config.log_format,
         log_level: base.config.live.log_level.clone(),
-        worker_threads: None,
+        worker_threads: Some(base.config.worker_threads),
     };
 
     startup.run(async |shutdown| {
@@ -130,6 +130,10 @@ fn load(server: &ServerArguments) -> anyhow::Result<Given> {
     }
     if let (Ok(namespace), Ok(name)) = (std::env::var("POD_NAMESPACE"), std::env::var("POD_NAME")) {
         given.set_default(key::podName.name, format!("{namespace}/{name}"));
+    }
+    // Tokio's own variable was the only way to set the number in brokers without `workerThreads`.
+    if let Ok(threads) = std::env::var("TOKIO_WORKER_THREADS") {
+        given.set_default(key::workerThreads.name, threads);
     }
     Ok(given)
 }

@@ -5,6 +5,7 @@
 //! | `requests_total` {request, result}, `response_bytes_total`, `request_duration_seconds` | completed requests |
 //! | `log_begin_bytes`, `log_end_bytes`, `log_flushed_bytes` | physical offsets of the commit log |
 //! | `unflushed_bytes`, `tail_cache_bytes` | limited by `maxUnflushedBytes` and `tailCacheBytes` |
+//! | `worker_threads`, `tail_lock_*_seconds_total`, `disk_waits_total` | workers, the serial part of appends, cold reads |
 //! | `disk_used_percent`, `writes_refused` | disk use and whether it stops writes |
 //! | `damaged_bytes`, `repaired_bytes_total`, `scrubbed_bytes_total`, `set_aside_bytes_total` | damage of the log, and its repair |
 //! | `attention` {reason} | 1 for each active warning |
@@ -85,6 +86,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     export.gauge("gantry_users_locked", help, |b| b.users.locked() as f64);
     metrics.collector(broker.requests.clone());
 
+    register_load(metrics, broker);
     register_log(metrics, broker);
     export.gauge("gantry_broker_topics", "Topics.", |b| b.topics.len() as f64);
     export.gauge("gantry_broker_producers", "Producers connected.", |b| b.clients.count().0 as f64);
@@ -130,6 +132,23 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
 
     register_network(metrics, stats);
     register_sampled(metrics, broker);
+}
+
+/// Registers the metrics that show whether more CPUs or a faster disk would help.
+fn register_load(metrics: &Metrics, broker: &Broker) {
+    let workers = tokio::runtime::Handle::current().metrics().num_workers();
+    metrics.gauge("gantry_broker_worker_threads", "Threads that serve connections.", move || workers as f64);
+
+    let export = Exporter::new(metrics, &broker.store);
+    let help = "Estimated time that appends waited for the lock on the log's end.";
+    export.seconds("gantry_broker_tail_lock_wait_seconds", help, |store| store.tail_lock_times().waited);
+    let help = "Estimated time that appends held the lock on the log's end.";
+    export.seconds("gantry_broker_tail_lock_held_seconds", help, |store| store.tail_lock_times().held);
+    let help = "Estimated time that appends spent writing under the lock on the log's end.";
+    export.seconds("gantry_broker_tail_lock_write_seconds", help, |store| store.tail_lock_times().writing);
+
+    let help = "Waits of reads for the disk. Reads that overlap count as one.";
+    export.counter("gantry_broker_disk_waits", help, |store| store.disk_waits());
 }
 
 fn register_log(metrics: &Metrics, broker: &Arc<Broker>) {
@@ -574,5 +593,10 @@ impl<'a, T: Send + Sync + 'static> Exporter<'a, T> {
     fn counter(&self, name: &'static str, help: &'static str, read: fn(&T) -> u64) {
         let source = self.source.clone();
         self.metrics.counter(name, help, move || read(&source) as f64);
+    }
+
+    fn seconds(&self, name: &'static str, help: &'static str, read: fn(&T) -> Duration) {
+        let source = self.source.clone();
+        self.metrics.counter(name, help, move || read(&source).as_secs_f64());
     }
 }

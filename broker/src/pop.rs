@@ -7,14 +7,13 @@
 //! - [`pop_message`]: pop, peek and notification; `choose`: the order of queues; `response`: response encoding
 //! - [`polling`]: long polling; [`waiters`]: the table of suspended pops; [`maintenance`]: the background task
 //! - [`ack`]: acknowledgements and changes of the invisible time; [`revive`]: redelivery of expired messages
-//! - `retry_owner`: the group that owns a record in a retry topic; `archived`: in-flight messages in the archive
+//! - `retry_owner`: the group that owns a record in a retry topic; `visit`: what a pop takes from one queue
 //! - [`modes`]: pull or POP per group; [`assignment`]: queue assignment; [`priority`]: message priorities
 //! - [`group_start`]: where a new group starts; [`config`]: settings; `takeover`: import of a Java master's state
 //!
 //! Locks are taken in this order: the journal of checkpoints, one subscription, anything outside this module.
 
 pub mod ack;
-mod archived;
 pub mod assignment;
 mod checkpoint;
 mod choose;
@@ -33,6 +32,7 @@ pub mod revive;
 pub mod state;
 mod subscription;
 pub(crate) mod takeover;
+mod visit;
 pub mod waiters;
 
 use std::collections::BTreeMap;

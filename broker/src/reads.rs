@@ -1,5 +1,6 @@
 //! The read path for consumers.
 //!
+//! - [`queue_reader`]: the records of a queue, wherever they are; [`disk_pool`]: threads for reads that block
 //! - [`long_polling`]: suspended pulls; [`selector`]: message filters, by [`tags`] or by a [`crate::filter`] expression
 //! - `suggest`: the member to pull from next; `redirects`: pulls redirected to the master; `recreated`: pulls from a
 //!   recreated topic
@@ -11,9 +12,11 @@ pub(crate) mod by_offset;
 pub mod by_tag;
 pub(crate) mod checks;
 pub mod cursor;
+pub mod disk_pool;
 pub(crate) mod in_memory;
 pub mod long_polling;
 mod memory;
+pub mod queue_reader;
 pub(crate) mod recreated;
 pub(crate) mod redirects;
 pub mod selector;

@@ -16,6 +16,7 @@ use store::{Queue, RoleGeneration, Store};
 use crate::archive::ArchiveState;
 use crate::clock::now_ms;
 use crate::metrics::rates::Rates;
+use crate::reads::disk_pool::DiskPool;
 use crate::reads::long_polling::SuspendedPulls;
 use crate::role::controller_mode::decide::slave_id;
 use crate::role::controller_mode::failover::Failover;
@@ -45,6 +46,8 @@ pub struct Replica {
     pub(crate) first_checkpoint: Mutex<()>,
     /// Suspended pulls (long polling).
     pub suspended_pulls: Arc<SuspendedPulls>,
+    /// Threads for the requests that wait for the disk.
+    pub disk_pool: DiskPool,
     /// Limits on what clients leave in memory.
     pub budgets: Budgets,
     /// The address determined at startup; see [`Replica::address`].
@@ -79,6 +82,7 @@ impl Replica {
             archive,
             first_checkpoint: Mutex::default(),
             suspended_pulls: Arc::default(),
+            disk_pool: DiskPool::default(),
             budgets: Budgets::new(&config),
             live: Live::new(config.live.clone(), config.write_grace, now_ms()),
             role: RoleState::new(target_role, master, link),

@@ -30,7 +30,7 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
     use tokio::runtime::{Handle, RuntimeFlavor};
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        Ok(RuntimeFlavor::MultiThread) => remoting::wake_chain::blocking(work),
         // With a single-threaded test runtime or no runtime, there is no other thread to move work to.
         _ => work(),
     }

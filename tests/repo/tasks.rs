@@ -70,6 +70,7 @@ const FINITE_WORK: &[&str] = &[
     "broker/src/lite/pop.rs",
     "broker/src/metrics/sampler.rs",
     "broker/src/pop/assignment.rs",
+    "broker/src/reads/disk_pool.rs",
     "broker/src/role/controller_mode/controllers.rs",
     "cli/local/src/kept_ports.rs",
     "controller/src/admin_commands.rs",
@@ -103,7 +104,7 @@ const FINITE_WORK: &[&str] = &[
 fn servers_spawn_bare_tasks_only_in_listed_files() {
     let listed = [CHECKED_IN_PLACE, CONNECTIONS, FINITE_WORK].concat();
     let listed = BTreeSet::from_iter(listed.into_iter().map(str::to_owned));
-    let found = files_with_bare_spawns();
+    let found = files_with(&BARE_SPAWNS);
 
     let unlisted = Vec::from_iter(found.difference(&listed));
     assert!(
@@ -115,18 +116,29 @@ fn servers_spawn_bare_tasks_only_in_listed_files() {
     assert!(stale.is_empty(), "these files start no tasks, remove them from the list: {stale:?}");
 }
 
-fn files_with_bare_spawns() -> BTreeSet<String> {
+#[test]
+fn servers_block_a_worker_only_through_the_wake_chain() {
+    // The first file runs no connection.
+    let allowed = ["broker/src/run.rs", "crates/remoting/src/wake_chain.rs"];
+    assert_eq!(
+        Vec::from_iter(files_with(&["block_in_place"])),
+        allowed,
+        "use remoting::wake_chain::blocking"
+    );
+}
+
+fn files_with(calls: &[&str]) -> BTreeSet<String> {
     let servers = workspace().into_iter().filter(|member| !TOOLS.contains(&member.name.as_str()));
     servers
         .flat_map(|member| rust_files(&member.dir.join("src")))
-        .filter(|path| has_bare_spawn(&fs::read_to_string(path).unwrap()))
+        .filter(|path| has_call(&fs::read_to_string(path).unwrap(), calls))
         .map(|path| path.strip_prefix(root()).unwrap().display().to_string())
         .filter(|path| !path.contains("/tests") && !path.contains("/testing"))
         .collect()
 }
 
-fn has_bare_spawn(source: &str) -> bool {
+fn has_call(source: &str, calls: &[&str]) -> bool {
     let product = source.lines().take_while(|line| !line.ends_with("mod tests {"));
     let mut code = product.filter_map(|line| line.split("//").next());
-    code.any(|code| BARE_SPAWNS.iter().any(|spawn| code.contains(spawn)))
+    code.any(|code| calls.iter().any(|call| code.contains(call)))
 }

@@ -17,12 +17,11 @@ use protocol::message::{self, Decoded, Record};
 use protocol::names::NOT_SENDABLE;
 use store::Queue;
 
-pub use super::fetches::{Miss, has_missed, reset_missed};
+pub use super::fetches::Miss;
 use super::fetches::{Search, ask};
 use super::{View, retention};
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
-use crate::reads::cursor::count_fitting;
 use crate::tables::catalog::Catalog;
 
 /// How long a pull or POP request waits for the archive if the client did not ask for long polling.
@@ -33,6 +32,14 @@ pub const MIN_WAIT: Duration = Duration::from_secs(2);
 pub struct Limits {
     pub messages: usize,
     pub bytes: usize,
+}
+
+/// A result that does not wait for the archive.
+#[derive(Debug, Clone, Copy)]
+pub struct Estimate<T> {
+    pub value: T,
+    /// Whether it lacks something that is being fetched.
+    pub is_pending: bool,
 }
 
 /// Returns whether the archive may have older messages of a topic than the disk.
@@ -73,34 +80,6 @@ pub fn read_ahead(catalog: &Catalog, queue: &Queue, records: &Records) {
     }
 }
 
-/// Appends the first records that `accepts` to `out`, up to a number of messages and of bytes in `out`. The first message
-/// always fits. Returns their number and the offset at which the next call continues.
-pub fn select(
-    records: &Records,
-    mut accepts: impl FnMut(&Record<'_>) -> bool,
-    limits: Limits,
-    out: &mut Vec<u8>,
-) -> (usize, u64) {
-    let mut count = 0;
-    let mut next = records.offsets.start;
-
-    for (record, bytes) in decode_all(&records.bytes) {
-        if next == records.offsets.end || count == limits.messages {
-            break;
-        }
-        if accepts(&record) {
-            if count_fitting([bytes.len() as u32].into_iter(), out.len(), limits.bytes) == 0 {
-                break;
-            }
-            out.extend_from_slice(bytes);
-            count += 1;
-        }
-        next += 1;
-    }
-
-    (count, next)
-}
-
 /// Returns each record of a sequence with its bytes.
 pub fn decode_all(bytes: &[u8]) -> impl Iterator<Item = (Record<'_>, &[u8])> {
     archive::chunk::items(bytes).filter_map(|(bytes, record)| Some((record?, bytes)))
@@ -124,7 +103,14 @@ pub fn first_offset(catalog: &Catalog, queue: &Queue) -> Result<u64, Miss> {
 
 /// Like [`first_offset`], but returns the last known result, or 0, if there is none now.
 pub fn first_offset_or_lower(catalog: &Catalog, queue: &Queue) -> u64 {
-    first_offset(catalog, queue).unwrap_or_else(|_| catalog.archive.fetches.last_first(queue.uid))
+    estimate_first_offset(catalog, queue).value
+}
+
+/// Like [`first_offset_or_lower`], and also returns whether the exact result is being fetched.
+pub fn estimate_first_offset(catalog: &Catalog, queue: &Queue) -> Estimate<u64> {
+    let first = first_offset(catalog, queue);
+    let is_pending = first == Err(Miss::Pending);
+    Estimate { value: first.unwrap_or_else(|_| catalog.archive.fetches.last_first(queue.uid)), is_pending }
 }
 
 /// Returns the first offset of a queue that was stored at a time or later. Blocks on disk I/O.

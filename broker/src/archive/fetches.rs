@@ -2,12 +2,12 @@
 //! then wakes the request, which asks again.
 
 use std::any::Any;
-use std::cell::Cell;
 use std::collections::HashMap;
 use std::fmt::Debug;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::View;
-use crate::connection::error::ResponseError;
+use crate::connection::error::{Medium, ResponseError};
 use crate::connection::wake::WakeHandle;
 use crate::reads::long_polling::SuspendedPulls;
 use crate::replica::Replica;
@@ -39,20 +39,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long an error or the result of a long search is kept for the requests that wait for it.
 const RESULT_LIFETIME: Duration = Duration::from_secs(1);
 
-thread_local! {
-    static MISSED: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Returns whether a search on this thread was pending since [`reset_missed`].
-pub fn has_missed() -> bool {
-    MISSED.get()
-}
-
-/// Call it before each attempt at a request.
-pub fn reset_missed() {
-    MISSED.set(false);
-}
-
 /// Why there is no result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Miss {
@@ -65,9 +51,7 @@ pub enum Miss {
 impl From<Miss> for ResponseError {
     fn from(miss: Miss) -> ResponseError {
         match miss {
-            Miss::Pending => ResponseError::busy(
-                "the request needs the archive, which has not responded in time; try again, or check gantry archive status",
-            ),
+            Miss::Pending => ResponseError::pending(Medium::Archive),
             Miss::Failed(why) => ResponseError::failed(format!("read from the archive: {why}")),
         }
     }
@@ -82,6 +66,7 @@ pub struct Fetches {
     /// By the queue's uid.
     first_offsets: Mutex<HashMap<u64, u64>>,
     is_unavailable: AtomicBool,
+    ended_searches: AtomicU64,
 }
 
 struct Running {
@@ -111,6 +96,7 @@ impl Fetches {
             waiters: Mutex::default(),
             first_offsets: Mutex::default(),
             is_unavailable: AtomicBool::new(false),
+            ended_searches: AtomicU64::new(0),
         }
     }
 
@@ -123,6 +109,12 @@ impl Fetches {
     /// Removes a request, unless it was already woken.
     pub fn unregister(&self, waker: &WakeHandle) {
         self.waiters.lock().remove(&waker.key());
+    }
+
+    /// Returns a number that grows before the waiting requests are woken. A request that registers some time after its
+    /// attempt sees from it whether it has missed a wake-up.
+    pub fn ended_searches(&self) -> u64 {
+        self.ended_searches.load(Acquire)
     }
 
     /// Returns whether the last search failed because the journal is unknown or the storage is unavailable.
@@ -198,7 +190,6 @@ where
         }
     }
 
-    MISSED.set(MISSED.get() || is_awaited);
     Err(Miss::Pending)
 }
 
@@ -245,6 +236,7 @@ impl SearchTask {
     }
 
     fn wake(&self) {
+        self.fetches.ended_searches.fetch_add(1, Release);
         self.queue.iter().for_each(|queue| self.pulls.wake_all(queue));
         let waiters = std::mem::take(&mut *self.fetches.waiters.lock());
         waiters.values().for_each(WakeHandle::wake);

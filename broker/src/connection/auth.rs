@@ -14,7 +14,6 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use remoting::Peer;
 
-use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
@@ -34,11 +33,10 @@ pub fn source(broker: &Broker, peer: &Peer) -> IpAddr {
 /// Writes the audit log line.
 #[cold]
 pub fn serve(
-    broker: &Broker,
-    peer: &Peer,
-    frame: &FrameView<'_>,
+    request: Request<'_>,
     handle: impl FnOnce() -> Result<HandlerResult, ResponseError>,
 ) -> Result<HandlerResult, ResponseError> {
+    let Request { broker, peer, frame, .. } = request;
     let code = RequestCode(frame.header.code);
     let from = source(broker, peer);
 
@@ -58,10 +56,11 @@ pub fn serve(
     }
 
     let audit = broker.access.audit(from, frame);
-    let response = Request { broker, peer, frame }.authorize().and_then(|()| handle());
+    let response = request.authorize().and_then(|()| handle());
 
-    // A request that waits for the archive is served again.
-    if let Some(audit) = audit.filter(|_| response.is_ok() || !cold::has_missed()) {
+    // A request that waits for the disk or the archive is served again.
+    let is_pending = response.as_ref().is_err_and(|error| error.pending.is_some());
+    if let Some(audit) = audit.filter(|_| !is_pending) {
         audit.finish(match &response {
             Err(error) => error.code.name(),
             Ok(_) if access::changes_users(code) && !broker.role.is_master() => "LEFT_TO_MASTER",

@@ -15,12 +15,39 @@ pub struct ResponseError {
     pub code: ResponseCode,
     /// Human-readable description.
     pub remark: String,
+    /// Set if the request only has to wait. It is handled again, and the client gets this error only after a timeout.
+    pub pending: Option<Medium>,
+}
+
+/// Where data is that is not in memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Medium {
+    Disk,
+    Archive,
 }
 
 impl ResponseError {
     /// Creates an error response with any code.
     pub fn new(code: ResponseCode, remark: impl Into<String>) -> ResponseError {
-        ResponseError { code, remark: remark.into() }
+        ResponseError { code, remark: remark.into(), pending: None }
+    }
+
+    /// Makes a request wait for data that is not in memory.
+    pub fn pending(medium: Medium) -> ResponseError {
+        let remark = match medium {
+            Medium::Disk => {
+                "the request needs the disk, which has not responded in time; try again, or check the load of the broker's volume"
+            }
+            Medium::Archive => {
+                "the request needs the archive, which has not responded in time; try again, or check gantry archive status"
+            }
+        };
+        ResponseError { pending: Some(medium), ..ResponseError::busy(remark) }
+    }
+
+    /// Replaces an error, unless it only makes the request wait.
+    pub fn unless_pending(self, replacement: impl FnOnce() -> ResponseError) -> ResponseError {
+        if self.pending.is_some() { self } else { replacement() }
     }
 
     /// Rejects a RocketMQ request or feature that this version does not implement.
@@ -130,7 +157,10 @@ impl From<protocol::json::JsonError> for ResponseError {
 
 impl From<store::ReadError> for ResponseError {
     fn from(e: store::ReadError) -> ResponseError {
-        ResponseError::failed(e)
+        match e {
+            store::ReadError::WouldBlock => ResponseError::pending(Medium::Disk),
+            e => ResponseError::failed(e),
+        }
     }
 }
 

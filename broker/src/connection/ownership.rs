@@ -29,6 +29,8 @@ pub struct Request<'a> {
     pub broker: &'a Broker,
     pub peer: &'a Peer,
     pub frame: &'a FrameView<'a>,
+    /// Whether the handler may wait for the disk. If not, it returns [`ResponseError::pending`].
+    pub may_block: bool,
 }
 
 impl Request<'_> {
@@ -111,7 +113,13 @@ impl Request<'_> {
 
         // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
         let missing = || self.if_enforced(by_offset::missing(offset));
-        let Ok(bytes) = by_offset::message(self.broker, offset) else { return missing() };
+        // Commits stay on their connection, because their order is the order of the messages.
+        let wait = self.may_block || code == RequestCode::END_TRANSACTION;
+        let bytes = match by_offset::message(self.broker, offset, wait) {
+            Ok(bytes) => bytes,
+            Err(error) if error.pending.is_some() => return Err(error),
+            Err(_) => return missing(),
+        };
         let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return missing() };
 
         if code == RequestCode::CONSUMER_SEND_MSG_BACK {

@@ -1,5 +1,8 @@
 //! Pending responses of a connection: writes that await flush or replication, and long polls. Writes are acknowledged
-//! in arrival order; long polls complete when they are woken or time out. Everything runs on the connection's task.
+//! in arrival order; long polls complete when they are woken or time out. Everything here runs on the connection's task;
+//! `disk` hands the requests that would block it to other threads.
+
+mod disk;
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -19,6 +22,7 @@ use store::{Entry, Stored};
 use tokio::sync::futures::Notified;
 use tokio::sync::watch;
 
+use self::disk::DiskJob;
 use crate::broker::Broker;
 use crate::clock::sleep_until;
 use crate::connection::caller::{Caller, is_send};
@@ -30,6 +34,7 @@ use crate::connection::throttle;
 use crate::connection::wake::WakeHandle;
 use crate::handlers::pull_message::{self, Allowed, Outcome, Pull};
 use crate::handlers::send_message::{PendingSend, SendReply};
+use crate::reads::disk_pool::{DISK_TOKEN, DiskNeed, DiskQueue, Lane};
 use crate::reads::recreated::RecreationDetector;
 use crate::reads::redirects::Redirects;
 use crate::tables::budget::{Reservation, SUSPENDED_BYTES};
@@ -65,6 +70,8 @@ pub struct PendingResponses {
     settings: watch::Receiver<()>,
     suspended: HashMap<u64, Waiter>,
     deadlines: BTreeSet<(Instant, u64)>,
+    /// Set while requests are in the disk pool.
+    disk: Option<Box<DiskQueue<DiskJob>>>,
     next_token: u64,
     redirects: Redirects,
     recreated: RecreationDetector,
@@ -116,6 +123,13 @@ struct Waiter {
     meter: Option<Arc<Meter>>,
     /// When to try again, if the user was over its quota at the last attempt.
     throttled_until: Option<Instant>,
+}
+
+/// The state of a suspended request after an attempt to complete it.
+enum Polled {
+    Done,
+    Waiting,
+    NeedsDisk(DiskNeed),
 }
 
 impl Waiter {
@@ -185,6 +199,7 @@ impl PendingResponses {
             waiting_for_slaves: 0,
             suspended: HashMap::new(),
             deadlines: BTreeSet::new(),
+            disk: None,
             next_token: 0,
             redirects: Redirects::default(),
             recreated: RecreationDetector::default(),
@@ -223,7 +238,9 @@ impl PendingResponses {
         }
 
         match result {
-            Ok(HandlerResult::Ready(reply)) => self.reply(&caller, received_at, &reply, out),
+            Ok(HandlerResult::Ready(reply) | HandlerResult::Incomplete(reply)) => {
+                self.reply(&caller, received_at, &reply, out)
+            }
             Ok(HandlerResult::Deferred(condition, reply)) => {
                 let needs_replication = condition.replication.is_some() && is_send(caller.code);
                 self.defer(
@@ -245,12 +262,12 @@ impl PendingResponses {
                     pull.meter.clone_from(&meter);
                 }
 
-                let timeout = match &inner {
-                    SuspendedRequest::Pull(pull) => pull.suspend,
-                    SuspendedRequest::Other(other) => other.timeout(),
+                let (timeout, disk_need) = match &inner {
+                    SuspendedRequest::Pull(pull) => (pull.suspend, None),
+                    SuspendedRequest::Other(other) => (other.timeout(), other.disk_need()),
                 };
                 let deadline = received_at + timeout;
-                let mut waiter = Waiter {
+                let waiter = Waiter {
                     caller,
                     received_at,
                     deadline,
@@ -261,10 +278,10 @@ impl PendingResponses {
                     throttled_until: None,
                 };
 
-                let may_wait = waiter.may_wait(received_at)
-                    && self.suspended.len() < MAX_SUSPENDED
-                    && self.closing_deadline.is_none();
-                if may_wait { self.suspend(waiter, out) } else { self.time_out(waiter, out) }
+                match disk_need {
+                    Some(need) => self.wait_for_disk(waiter, need, true),
+                    None => self.suspend_or_time_out(waiter, received_at, out),
+                }
             }
             Err(error) => self.reject(&caller, &error, received_at, out),
         }
@@ -412,10 +429,18 @@ impl PendingResponses {
 
     // ---- suspended requests ----
 
+    fn suspend_or_time_out(&mut self, mut waiter: Waiter, now: Instant, out: &mut Vec<u8>) {
+        let may_wait =
+            waiter.may_wait(now) && self.suspended.len() < MAX_SUSPENDED && self.closing_deadline.is_none();
+        if may_wait { self.suspend(waiter, out) } else { self.time_out(waiter, out) }
+    }
+
     /// Responds if a result is available, otherwise suspends the request until it is woken or times out.
     fn suspend(&mut self, mut waiter: Waiter, out: &mut Vec<u8>) {
-        if self.poll(&mut waiter, out) {
-            return;
+        match self.poll(&mut waiter, out) {
+            Polled::Done => return,
+            Polled::NeedsDisk(need) => return self.wait_for_disk(waiter, need, true),
+            Polled::Waiting => {}
         }
 
         if waiter.tenant.is_some() && !std::mem::replace(&mut self.is_rechecked, true) {
@@ -445,30 +470,37 @@ impl PendingResponses {
         }
 
         // Poll again: data may have arrived, or the queue may have been deleted, before the wake handle was registered.
-        if self.poll(&mut waiter, out) {
-            self.unregister(&mut waiter, token);
-        } else {
-            self.deadlines.insert((waiter.due(), token));
-            self.suspended.insert(token, waiter);
+        match self.poll(&mut waiter, out) {
+            Polled::Done => self.unregister(&mut waiter, token),
+            Polled::NeedsDisk(need) => {
+                self.unregister(&mut waiter, token);
+                self.wait_for_disk(waiter, need, true);
+            }
+            Polled::Waiting => {
+                self.deadlines.insert((waiter.due(), token));
+                self.suspended.insert(token, waiter);
+            }
         }
     }
 
-    /// Tries to complete a suspended request. Returns whether it was completed.
-    fn poll(&mut self, waiter: &mut Waiter, out: &mut Vec<u8>) -> bool {
+    /// Tries to complete a suspended request.
+    fn poll(&mut self, waiter: &mut Waiter, out: &mut Vec<u8>) -> Polled {
         if waiter.check_throttled() {
-            return false;
+            return Polled::Waiting;
         }
 
+        let allowed = self.allowed(waiter, true);
         match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
-                self.try_pull(&waiter.caller, waiter.received_at, pull, true, out)
+                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, out);
+                self.on_pull_outcome(waiter, outcome, bytes)
             }
             SuspendedRequest::Other(other) => match other.poll(&self.broker) {
                 Some(result) => {
                     self.respond_metered(waiter.caller, waiter.received_at, waiter.meter.take(), result, out);
-                    true
+                    Polled::Done
                 }
-                None => false,
+                None => other.disk_need().map_or(Polled::Waiting, Polled::NeedsDisk),
             },
         }
     }
@@ -481,9 +513,13 @@ impl PendingResponses {
             return self.reject(&waiter.caller, &error, waiter.received_at, out);
         }
 
+        let allowed = self.allowed(&waiter, false);
         match waiter.inner {
-            SuspendedRequest::Pull(mut pull) => {
-                self.try_pull(&waiter.caller, waiter.received_at, &mut pull, false, out);
+            SuspendedRequest::Pull(ref pull) => {
+                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, out);
+                if let Polled::NeedsDisk(need) = self.on_pull_outcome(&mut waiter, outcome, bytes) {
+                    self.wait_for_disk(waiter, need, false);
+                }
             }
             SuspendedRequest::Other(other) => {
                 let result = other.on_timeout(&self.broker);
@@ -500,36 +536,57 @@ impl PendingResponses {
         }
     }
 
+    /// Returns what the next attempt may do, if the request is a pull.
+    fn allowed(&mut self, waiter: &Waiter, may_wait: bool) -> Allowed {
+        let SuspendedRequest::Pull(pull) = &waiter.inner else { return Allowed::default() };
+        let redirect = !self.broker.role.is_master()
+            && self.redirects.allow(pull.queue.uid, &pull.group.group_name, pull.offset, Instant::now());
+        let wait = may_wait && !self.broker.suspended_pulls.is_released(waiter.received_at);
+        Allowed { wait, redirect, block: false }
+    }
+
+    /// Returns the outcome of one attempt, and the size of its response.
     fn try_pull(
         &mut self,
         caller: &Caller,
-        received_at: Instant,
-        pull: &mut Pull,
-        may_wait: bool,
+        pull: &Pull,
+        allowed: Allowed,
         out: &mut Vec<u8>,
-    ) -> bool {
+    ) -> (Outcome, usize) {
         let before = out.len();
-        let now = Instant::now();
-        let redirect = !self.broker.role.is_master()
-            && self.redirects.allow(pull.queue.uid, &pull.group.group_name, pull.offset, now);
-        let wait = may_wait && !self.broker.suspended_pulls.is_released(received_at);
-        let allowed = Allowed { wait, redirect };
+        let outcome = pull_message::respond(&self.broker, caller, pull, allowed, &mut self.entries, out);
+        (outcome, out.len() - before)
+    }
 
-        let code = match pull_message::respond(&self.broker, caller, pull, allowed, &mut self.entries, out) {
-            Outcome::NoMessages => return false,
-            Outcome::NoMatch(next) => {
-                pull.offset = next as i64;
-                return false;
+    fn on_pull_outcome(&mut self, waiter: &mut Waiter, outcome: Outcome, bytes_out: usize) -> Polled {
+        let SuspendedRequest::Pull(pull) = &mut waiter.inner else {
+            unreachable!("only a pull has an outcome")
+        };
+        let code = match outcome {
+            Outcome::Suspended(offset) => {
+                pull.offset = offset as i64;
+                return Polled::Waiting;
+            }
+            Outcome::NeedsDisk => {
+                return Polled::NeedsDisk(DiskNeed {
+                    lane: Lane::Consumers,
+                    bytes: pull.selector.tags.bytes(),
+                });
             }
             Outcome::Responded(code) => code,
             Outcome::Redirected(code) => {
-                self.redirects.on_redirect(pull.queue.uid, &pull.group.group_name, pull.offset, now);
+                self.redirects.on_redirect(
+                    pull.queue.uid,
+                    &pull.group.group_name,
+                    pull.offset,
+                    Instant::now(),
+                );
                 code
             }
         };
 
-        record(&self.broker, caller.code, code, received_at.elapsed(), out.len() - before);
-        true
+        record(&self.broker, waiter.caller.code, code, waiter.received_at.elapsed(), bytes_out);
+        Polled::Done
     }
 
     fn release_expired(&mut self, out: &mut Vec<u8>) -> bool {
@@ -558,6 +615,9 @@ impl PendingResponses {
 
     /// Polls the suspended request that was woken with this token.
     pub fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
+        if token == DISK_TOKEN {
+            return self.on_disk_token(out);
+        }
         if token == RECHECK_TOKEN {
             let revoked = self
                 .suspended
@@ -640,9 +700,15 @@ impl PendingResponses {
         }
     }
 
-    /// Returns whether fewer than `maxUnansweredSends` responses are deferred.
+    /// Returns whether fewer than `maxUnansweredSends` responses are deferred, and the disk pool can take more requests.
     pub fn has_room(&self) -> bool {
         self.deferred_count < self.broker.config.max_pending_sends
+            && self.disk.as_ref().is_none_or(|disk| disk.has_room())
+    }
+
+    /// Returns whether any request waits for the disk.
+    pub fn has_disk_reads(&self) -> bool {
+        self.disk.is_some()
     }
 
     /// Returns whether any write awaits its acknowledgement.

@@ -80,7 +80,9 @@ pub enum Purpose {
     General,
     /// Creates topics, groups or request modes. No tenant's share applies if a super user sends it.
     Provisioning,
-    /// Waits only briefly for the archive, and then responds without it.
+    /// Changes nothing, and may read any part of the store. It always runs in the disk pool.
+    Search,
+    /// Like `Search`, but waits only briefly for the archive, and then responds without it.
     Statistics,
 }
 
@@ -123,7 +125,7 @@ requests! {
     // Transactions, recalls and retries.
     END_TRANSACTION                          Broker     NoCommit  Required     Essential General;
     RESUME_CHECK_HALF_MESSAGE                Broker     NoHalves  Required     Copy      General;
-    GET_OPEN_TRANSACTIONS                    Broker     NoHalves  Required     Other     General;
+    GET_OPEN_TRANSACTIONS                    Broker     NoHalves  Required     Other     Search;
     GET_RESOLVED_TRANSACTIONS                Broker     NoHalves  Required     Other     General;
     RECALL_MESSAGE                           Broker     NoRecall  Required     Other     General;
     CONSUMER_SEND_MSG_BACK                   Broker     NoWrites  Required     Essential General;
@@ -138,7 +140,7 @@ requests! {
     GET_PARENT_TOPIC_INFO                    Broker     NoLite    Required     Other     General;
     GET_LITE_TOPIC_INFO                      Broker     NoLite    Required     Other     General;
     GET_LITE_CLIENT_INFO                     Broker     NoLite    Required     Other     General;
-    GET_LITE_GROUP_INFO                      Broker     NoLite    Required     Other     General;
+    GET_LITE_GROUP_INFO                      Broker     NoLite    Required     Other     Search;
     TRIGGER_LITE_DISPATCH                    Broker     NoLite    Required     Other     General;
 
     // POP.
@@ -169,8 +171,8 @@ requests! {
     UPDATE_CONSUMER_OFFSET                   Broker     Serve     Preferred    Essential General;
     GET_MAX_OFFSET                           Broker     Serve     IfEmpty      Other     General;
     GET_MIN_OFFSET                           Broker     Serve     Never        Other     General;
-    SEARCH_OFFSET_BY_TIMESTAMP               Broker     Serve     Never        Other     General;
-    GET_EARLIEST_MSG_STORETIME               Broker     Serve     Never        Other     General;
+    SEARCH_OFFSET_BY_TIMESTAMP               Broker     Serve     Never        Other     Search;
+    GET_EARLIEST_MSG_STORETIME               Broker     Serve     Never        Other     Search;
     LOCK_BATCH_MQ                            Broker     Serve     Preferred    Essential General;
     UNLOCK_BATCH_MQ                          Broker     Serve     Preferred    Essential General;
 
@@ -226,9 +228,9 @@ requests! {
     QUERY_CORRECTION_OFFSET                  Broker     Serve     Never        Other     General;
 
     // Queues and messages, for administrators.
-    QUERY_CONSUME_TIME_SPAN                  Broker     Serve     Never        Other     General;
-    QUERY_CONSUME_QUEUE                      Broker     Serve     Never        Other     General;
-    QUERY_MESSAGE                            Broker     Serve     Never        Lookup    General;
+    QUERY_CONSUME_TIME_SPAN                  Broker     Serve     Never        Other     Search;
+    QUERY_CONSUME_QUEUE                      Broker     Serve     Never        Other     Search;
+    QUERY_MESSAGE                            Broker     Serve     Never        Lookup    Search;
     VIEW_MESSAGE_BY_ID                       Broker     Serve     Never        Lookup    General;
 
     // The broker itself.

@@ -1,13 +1,16 @@
 //! Handler results: a response that is ready, deferred until a write is durable, or suspended for long polling. A
 //! handler only states what to wait for; [`crate::connection::pending`] does the waiting.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::EncodeExt;
 use remoting::Reply;
+use tokio::sync::Semaphore;
 
+use crate::archive::cold::Estimate;
 use crate::broker::Broker;
 use crate::connection::caller::{is_reply, is_send};
 use crate::connection::client_calls::{self, RelayedRequest};
@@ -15,12 +18,15 @@ use crate::connection::consumer_acks::Progress;
 use crate::connection::error::ResponseError;
 use crate::connection::wake::WakeHandle;
 use crate::handlers::pull_message::Pull;
+use crate::reads::disk_pool::DiskNeed;
 use crate::writes::acks::AckCondition;
 
 /// Successful result of a handler.
 pub enum HandlerResult {
     /// Sent immediately.
     Ready(Reply),
+    /// Lacks something that is being fetched from the archive. Sent only if the archive does not respond in time.
+    Incomplete(Reply),
     /// Sent when the condition is met, or with a timeout code if that takes too long.
     Deferred(AckCondition, Reply),
     /// Sent when a consumer's progress is in the log and replicated; see [`crate::connection::consumer_acks`].
@@ -37,8 +43,8 @@ pub enum SuspendedRequest {
     Other(Box<dyn LongPoll>),
 }
 
-/// A request that can be suspended. Its methods run on the connection's task, so they block the client's other
-/// requests.
+/// A request that can be suspended. Except for [`LongPoll::poll_blocking`], its methods run on the connection's task, so
+/// they block the client's other requests.
 pub trait LongPoll: Send {
     /// Returns the maximum wait, counted from the request's arrival.
     fn timeout(&self) -> Duration;
@@ -51,6 +57,22 @@ pub trait LongPoll: Send {
     /// Returns the result if one is available.
     fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>>;
 
+    /// Returns what the request needs from the disk pool, if its last poll has stopped at data that is not in memory. That
+    /// poll must have removed the handle that woke it.
+    fn disk_need(&self) -> Option<DiskNeed> {
+        None
+    }
+
+    /// Returns a semaphore of which the disk pool must hold a permit during [`LongPoll::poll_blocking`].
+    fn disk_turn(&self) -> Option<Arc<Semaphore>> {
+        None
+    }
+
+    /// Like [`LongPoll::poll`], but runs in the disk pool and may block. The request is not registered meanwhile.
+    fn poll_blocking(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        self.poll(broker)
+    }
+
     /// Registers a handle to wake when a result may be available. Returns false if too many requests are waiting. The
     /// request is polled again right afterwards, so no wakeup is lost.
     fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool;
@@ -58,7 +80,7 @@ pub trait LongPoll: Send {
     /// Removes the handle after a response, a timeout or a disconnect. The handle may already have been woken.
     fn unregister(&mut self, broker: &Broker, waker: &WakeHandle);
 
-    /// Returns the final result when the wait has timed out.
+    /// Returns the final result when the wait has timed out. A request that needs the disk for that suspends itself again.
     fn on_timeout(self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError>;
 }
 
@@ -98,6 +120,17 @@ impl HandlerResult {
     /// Returns a success response with a JSON body.
     pub fn body(body: &impl JsonBody) -> HandlerResult {
         HandlerResult::bytes(body.encode())
+    }
+
+    /// Returns a success response with statistics as its JSON body.
+    pub fn statistics(statistics: Estimate<impl JsonBody>) -> HandlerResult {
+        HandlerResult::estimate(statistics.value.encode(), statistics.is_pending)
+    }
+
+    /// Returns a success response with a raw body, which the archive may yet improve.
+    pub fn estimate(body: Vec<u8>, is_pending: bool) -> HandlerResult {
+        let reply = Reply::with_body(body);
+        if is_pending { HandlerResult::Incomplete(reply) } else { HandlerResult::Ready(reply) }
     }
 
     /// Returns a success response with a raw body.
@@ -173,7 +206,7 @@ pub(crate) fn apply_ack_outcome(
 
     let carries_message = is_send(request) || is_reply(request);
     if carries_message && code == ResponseCode::SERVICE_NOT_AVAILABLE {
-        let ResponseError { code, remark } = ResponseError::no_longer_master();
+        let ResponseError { code, remark, .. } = ResponseError::no_longer_master();
         return reply.set_error(code, remark);
     }
     if carries_message {

@@ -7,10 +7,8 @@ use protocol::json::JsonBody;
 use protocol::requests::{
     ChangeInvisibleTime, DecodeExt, ResetMasterFlushOffset, RestoreTopic, UnregisterClient,
 };
-use remoting::Peer;
 
 use crate::archive;
-use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
 use crate::connection::consumer_acks::Progress;
@@ -36,12 +34,8 @@ use crate::transactions::{listing, resume};
 ///
 /// # Errors
 /// The handler rejected the request, or its fields or body are invalid.
-pub fn dispatch(
-    broker: &Broker,
-    peer: &Peer,
-    caller: &Caller,
-    frame: &FrameView<'_>,
-) -> Result<HandlerResult, ResponseError> {
+pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, ResponseError> {
+    let Request { broker, peer, frame, may_block } = request;
     if !broker.role.is_master() {
         if caller.code == RequestCode::DELETE_TOPIC_IN_BROKER && broker.failover.is_none() {
             return Ok(topics::delete_on_slave());
@@ -49,10 +43,9 @@ pub fn dispatch(
         check_on_slave(caller.code)?;
     }
     if caller.code.is_mqtt_request() {
-        return crate::mqtt::requests::dispatch(broker, caller.code, frame);
+        return crate::mqtt::requests::dispatch(broker, caller.code, frame, may_block);
     }
 
-    let request = Request { broker, peer, frame };
     let raw_body = frame.body;
     // Administrators may create whole tables with one request. The authorizer checks the lists of other users.
     if !matches!(
@@ -72,11 +65,12 @@ pub fn dispatch(
             HandlerResult::success().defer_until(condition)
         }
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
-            let condition = blocking(|| resume::resume(&broker.transaction_context(), &decode(frame)?))?;
+            let condition =
+                blocking(|| resume::resume(&broker.transaction_context(), &decode(frame)?, may_block))?;
             HandlerResult::success().defer_until(condition)
         }
         RequestCode::GET_OPEN_TRANSACTIONS => {
-            HandlerResult::body(&blocking(|| listing::list(&broker.transaction_context(), &decode(frame)?))?)
+            HandlerResult::body(&listing::list(&broker.transaction_context(), &decode(frame)?)?)
         }
         RequestCode::GET_RESOLVED_TRANSACTIONS => {
             resolved_transactions::query(broker, &decode_body(raw_body)?)?
@@ -84,8 +78,8 @@ pub fn dispatch(
         RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, raw_body)?,
         RequestCode::STORE_LOSSES => store_losses::store(broker, &decode_body(raw_body)?)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
-        RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?)?,
-        RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?)?,
+        RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?, may_block)?,
+        RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?, may_block)?,
 
         RequestCode::LITE_SUBSCRIPTION_CTL => {
             lite::subscribe::control(&broker.lite_context(), peer, &decode_body(raw_body)?)?
@@ -118,9 +112,9 @@ pub fn dispatch(
         RequestCode::GET_LITE_CLIENT_INFO => {
             HandlerResult::body(&lite::admin::client_info(&broker.lite_context(), decode(frame)?)?)
         }
-        RequestCode::GET_LITE_GROUP_INFO => HandlerResult::body(&blocking(|| {
-            lite::admin::group_info(&broker.lite_context(), decode(frame)?)
-        })?),
+        RequestCode::GET_LITE_GROUP_INFO => {
+            HandlerResult::body(&lite::admin::group_info(&broker.lite_context(), decode(frame)?)?)
+        }
         RequestCode::TRIGGER_LITE_DISPATCH => {
             lite::admin::trigger_dispatch(&broker.lite_context(), &decode(frame)?)?
         }
@@ -151,7 +145,9 @@ pub fn dispatch(
                 Err(error) => ack::change_response(Err(error)),
             }
         }
-        RequestCode::PEEK_MESSAGE => pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms())?,
+        RequestCode::PEEK_MESSAGE => {
+            pop_message::peek(&broker.pop_context(), &decode(frame)?, now_ms(), may_block)?
+        }
         RequestCode::NOTIFICATION => polling::notification(&broker.pop_context(), &decode(frame)?)?,
         RequestCode::POLLING_INFO => {
             HandlerResult::fields(polling::info(&broker.pop_context(), &decode(frame)?)?)
@@ -200,7 +196,7 @@ pub fn dispatch(
         }
 
         RequestCode::QUERY_CONSUMER_OFFSET => {
-            HandlerResult::fields(consumer_offset::query(broker, &decode(frame)?)?)
+            HandlerResult::fields(consumer_offset::query(broker, &decode(frame)?, may_block)?)
         }
         RequestCode::UPDATE_CONSUMER_OFFSET => {
             let start_age_ms = frame.header.ext.get("startAge").and_then(|age| age.parse().ok());
@@ -255,7 +251,9 @@ pub fn dispatch(
             HandlerResult::success()
         }
         RequestCode::GET_TOPIC_CONFIG => HandlerResult::body(&*topics::get(broker, &decode(frame)?)?),
-        RequestCode::GET_TOPIC_STATS_INFO => HandlerResult::body(&topics::stats(broker, &decode(frame)?)?),
+        RequestCode::GET_TOPIC_STATS_INFO => {
+            HandlerResult::statistics(topics::stats(broker, &decode(frame)?)?)
+        }
         RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => HandlerResult::body(&topics::system(broker)),
 
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {
@@ -292,7 +290,9 @@ pub fn dispatch(
             HandlerResult::body(&connections::producers(broker, &decode(frame)?)?)
         }
         RequestCode::GET_CONSUMER_RUNNING_INFO => consumers::running_info(broker, &decode(frame)?)?,
-        RequestCode::CONSUME_MESSAGE_DIRECTLY => consumers::consume_directly(broker, &decode(frame)?)?,
+        RequestCode::CONSUME_MESSAGE_DIRECTLY => {
+            consumers::consume_directly(broker, &decode(frame)?, may_block)?
+        }
         RequestCode::INVOKE_BROKER_TO_GET_CONSUMER_STATUS => consumers::status(broker, &decode(frame)?)?,
         RequestCode::GET_ALL_PRODUCER_INFO => HandlerResult::body(&connections::all_producers(broker)),
         RequestCode::QUERY_SUBSCRIPTION_BY_CONSUMER => {
@@ -307,7 +307,7 @@ pub fn dispatch(
             after_replication(HandlerResult::success())
         }
         RequestCode::GET_CONSUME_STATS => {
-            HandlerResult::body(&offsets::consume_stats(broker, &decode(frame)?)?)
+            HandlerResult::statistics(offsets::consume_stats(broker, &decode(frame)?)?)
         }
         RequestCode::GET_ALL_CONSUMER_OFFSET => blocking(|| HandlerResult::body(&offsets::all(broker))),
         RequestCode::QUERY_TOPIC_CONSUME_BY_WHO => {
@@ -316,9 +316,7 @@ pub fn dispatch(
         RequestCode::QUERY_TOPICS_BY_CONSUMER => {
             HandlerResult::body(&offsets::topics_of_group(broker, &decode(frame)?))
         }
-        RequestCode::GET_BROKER_CONSUME_STATS => {
-            HandlerResult::bytes(blocking(|| offsets::broker_consume_stats(broker, &decode(frame)?))?)
-        }
+        RequestCode::GET_BROKER_CONSUME_STATS => offsets::broker_consume_stats(broker, &decode(frame)?)?,
         RequestCode::QUERY_CORRECTION_OFFSET => {
             HandlerResult::body(&offsets::correction(broker, &decode(frame)?))
         }

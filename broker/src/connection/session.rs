@@ -14,15 +14,16 @@ use store::{Batch, Stored};
 
 use crate::broker::Broker;
 use crate::clock::sleep_until;
-use crate::connection::archive_wait;
 use crate::connection::auth;
 use crate::connection::caller::{Caller, is_reply, is_send};
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::forward::{ForwardAction, Forwarder, is_consumer_poll};
 use crate::connection::moves::MOVE_TOKEN;
+use crate::connection::ownership::Request;
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
 use crate::connection::redirected::{self, END_IF_QUIET_TOKEN};
 use crate::connection::router;
+use crate::connection::storage_wait;
 use crate::connection::tenant;
 use crate::connection::throttle::{self, Throttle};
 use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
@@ -168,20 +169,21 @@ impl BrokerSession {
 
         let caller = Caller::of(frame);
         let received_at = Instant::now();
+        // A client may close its connection right after a one-way request, which would cancel a suspended one.
+        let request = Request { broker: &self.broker, peer: &self.peer, frame, may_block: caller.oneway };
         let handle = || match caller.code {
             RequestCode::HEART_BEAT if self.is_peer_forwarding() => {
                 clients::forwarded_heartbeat(&self.broker, &self.peer, frame)
             }
-            _ => router::dispatch(&self.broker, &self.peer, &caller, frame),
+            _ => router::dispatch(request, &caller),
         };
 
         let result = if is_reply(caller.code) {
             send_reply::send(&self.broker, &self.peer, self.is_peer_forwarding(), frame)
         } else if self.broker.access.authorizer.is_on() || access::changes_users(caller.code) {
-            let authorized = || auth::serve(&self.broker, &self.peer, frame, handle);
-            archive_wait::serve(&self.broker, &self.peer, frame, authorized)
+            storage_wait::serve(request, || auth::serve(request, handle))
         } else {
-            archive_wait::serve(&self.broker, &self.peer, frame, handle)
+            storage_wait::serve(request, handle)
         };
 
         let tenant = throttle::returns_messages(caller.code).then(Tenant::current).flatten();
@@ -470,6 +472,9 @@ impl Session for BrokerSession {
     }
 
     fn has_pending_responses(&self) -> bool {
+        if self.pending.has_disk_reads() {
+            return true;
+        }
         // Such a connection reads no more, so waiting for a long poll would stall the client's next requests.
         if self.peer.mailbox.is_draining() && !self.repeats_polls() {
             return self.has_pending_work();

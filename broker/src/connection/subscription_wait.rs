@@ -68,7 +68,7 @@ pub fn request_running_info(
 }
 
 fn prepare(request: Request<'_>, inquiries_left: u8) -> Response {
-    let Request { broker, peer, frame } = request;
+    let Request { broker, peer, frame, .. } = request;
     let fields = PullMessage::decode(&frame.header.ext)?;
     let error = match pull_message::prepare(broker, peer.id, &fields) {
         Ok(mut pull) => {
@@ -146,7 +146,7 @@ impl Waiting {
             let PullMessage { consumer_group, topic, .. } = PullMessage::decode(&frame.header.ext)?;
             tenant.check(&broker.access.authorizer, Some(&consumer_group), [&*topic])?;
         }
-        prepare(Request { broker, peer: &self.peer, frame: &frame }, inquiries_left)
+        prepare(Request { broker, peer: &self.peer, frame: &frame, may_block: false }, inquiries_left)
     }
 }
 

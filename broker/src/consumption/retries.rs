@@ -22,14 +22,13 @@ use tokio::time::sleep;
 use tracing::{debug, info};
 
 use super::deleted_unread;
-use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::connection::error::{ResponseError, append_error};
-use crate::pop::pop_message::read;
 use crate::pop::state::safe_offset;
 use crate::pop::{retry_owner, revive};
-use crate::reads::cursor::count_fitting;
+use crate::reads::queue_reader::{Query, QueueReader, Read, Room};
+use crate::reads::selector::Selector;
 use crate::schedule::{pending, retry};
 use crate::tables::topics::{dlq_topic_config, read_write_topic, retry_topic_config};
 use crate::writes::append;
@@ -154,35 +153,23 @@ impl Mover<'_> {
         let from = broker.offsets.get(group, &queue.topic, queue.id as i32);
         let popped = broker.pop.positions(broker, &queue.topic, group).get(&queue.id).map(|at| at.committed);
         let first = popped.unwrap_or(from.unwrap_or(0).max(0) as u64);
-        let (min, max) = queue.bounds();
-        if first >= max {
-            return Ok(None);
-        }
 
+        let query = Query {
+            from: first,
+            selector: &Selector::ALL,
+            retries_of: None,
+            max_messages: MAX_MESSAGES,
+            room: Room::of(MAX_BYTES),
+        };
         let mut bytes = Vec::new();
-        let archived = if first < min { cold::records(broker, &queue, first, min)? } else { None };
-        let (records, to) = match archived {
-            Some(archived) => {
-                deleted_unread::on_skipped(broker, group, &queue, first..archived.offsets.start);
-                let limits = cold::Limits { messages: MAX_MESSAGES, bytes: MAX_BYTES };
-                let to = cold::select(&archived, |_| true, limits, &mut bytes).1;
-                (cold::decode_all(&bytes).collect(), to)
+        let (records, to) = match QueueReader::new(broker, &queue).waiting(true).read(&query, &mut bytes)? {
+            Read::Records(records) if records.count > 0 => (records.decode(&bytes)?, records.next),
+            Read::Records(_) | Read::End => return Ok(None),
+            Read::Moved(to) => {
+                deleted_unread::on_skipped(broker, group, &queue, first..to);
+                (Vec::new(), to)
             }
-            None if first < min => {
-                deleted_unread::on_skipped(broker, group, &queue, first..min);
-                (Vec::new(), min)
-            }
-            None => {
-                let mut entries = Vec::new();
-                let count = MAX_MESSAGES.min((max - first) as usize);
-                queue.entries(first, count, true, &mut entries).map_err(ResponseError::failed)?;
-                entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
-
-                let records = read(broker, &entries, &mut bytes)?;
-                let Some((last, _)) = records.last() else { return Ok(None) };
-                let to = last.queue_offset as u64 + 1;
-                (records, to)
-            }
+            Read::Pending(medium) => return Err(ResponseError::pending(medium)),
         };
 
         self.append(&queue, records.iter().map(|(record, _)| record))?;

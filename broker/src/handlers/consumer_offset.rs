@@ -10,7 +10,7 @@ use store::Queue;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
-use crate::connection::error::ResponseError;
+use crate::connection::error::{Medium, ResponseError};
 use crate::consumption::{deleted_unread, start_time};
 use crate::reads::in_memory;
 use crate::tables::topics::MAX_QUEUES;
@@ -26,7 +26,11 @@ const DEFAULT_LOOKBACK_MS: i64 = 30 * 60_000;
 /// # Errors
 /// In controller mode, a slave that is behind rejects the query if it has no offset. The master may have one, and a
 /// consumer that is treated as new would skip messages.
-pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply, ResponseError> {
+pub fn query(
+    broker: &Broker,
+    r: &QueryConsumerOffset<'_>,
+    may_block: bool,
+) -> Result<OffsetReply, ResponseError> {
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
         return Ok(OffsetReply { offset });
     }
@@ -40,12 +44,12 @@ pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply
     let group = &*r.consumer_group;
     let is_new = start_time::find(broker, group, &r.topic).is_none();
     if is_new && is_starting_on_slave(broker, group) {
-        commit_starts(broker, group, &r.topic)?;
+        commit_starts(broker, group, &r.topic, may_block)?;
     }
 
     let offset = match broker.offsets.get(group, &r.topic, r.queue_id) {
         Some(committed) => Some(committed),
-        None => start_in(broker, group, &r.topic, r.queue_id)?.map(|offset| offset as i64),
+        None => start_in(broker, group, &r.topic, r.queue_id, may_block)?.map(|offset| offset as i64),
     };
     let not_started = || not_found("Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first");
     offset.map(|offset| OffsetReply { offset }).ok_or_else(not_started)
@@ -53,11 +57,11 @@ pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply
 
 /// Commits where a new group starts in every queue of a topic. A slave cannot record a start time, but it sends commits
 /// to its master.
-fn commit_starts(broker: &Broker, group: &str, topic: &str) -> Result<(), ResponseError> {
+fn commit_starts(broker: &Broker, group: &str, topic: &str, may_block: bool) -> Result<(), ResponseError> {
     // All are found first, because a group with an offset is no longer new.
     let queues = 0..broker.topics.get(topic).map_or(0, |config| config.read_queue_nums);
     let starts: Vec<_> = queues
-        .map(|id| Ok((id, start_in(broker, group, topic, id)?)))
+        .map(|id| Ok((id, start_in(broker, group, topic, id, may_block)?)))
         .collect::<Result<_, ResponseError>>()?;
     if starts.iter().all(|(_, offset)| offset.is_some()) {
         // If there is no room, the consumer's own commits report that.
@@ -68,18 +72,29 @@ fn commit_starts(broker: &Broker, group: &str, topic: &str) -> Result<(), Respon
     Ok(())
 }
 
-fn start_in(broker: &Broker, group: &str, topic: &str, queue_id: i32) -> Result<Option<u64>, ResponseError> {
+fn start_in(
+    broker: &Broker,
+    group: &str,
+    topic: &str,
+    queue_id: i32,
+    may_block: bool,
+) -> Result<Option<u64>, ResponseError> {
     match u32::try_from(queue_id).ok().and_then(|id| broker.store.queue(topic, id)) {
-        Some(queue) => start_offset(broker, group, &queue),
+        Some(queue) => start_offset(broker, group, &queue, may_block),
         // The queue has never held a message, so offset 0 skips nothing.
         None => Ok(broker.topics.get(topic).map(|_| 0)),
     }
 }
 
 /// Returns where a group starts in a queue in which it has no offset, or `None` if the client decides.
-fn start_offset(broker: &Broker, group: &str, queue: &Queue) -> Result<Option<u64>, ResponseError> {
+fn start_offset(
+    broker: &Broker,
+    group: &str,
+    queue: &Queue,
+    may_block: bool,
+) -> Result<Option<u64>, ResponseError> {
     let (min, max) = queue.bounds();
-    if max == 0 || (min == 0 && in_memory::has_first_message(broker, queue).map_err(ResponseError::failed)?) {
+    if max == 0 || (min == 0 && in_memory::has_first_message(broker, queue, may_block)?) {
         return Ok(Some(0));
     }
 
@@ -100,6 +115,9 @@ fn start_offset(broker: &Broker, group: &str, queue: &Queue) -> Result<Option<u6
         None => return Ok((is_starting_on_slave(broker, group) && !wants_older).then_some(max)),
     };
 
+    if start.time_ms > 0 && !may_block {
+        return Err(ResponseError::pending(Medium::Disk));
+    }
     let offset = start_time::offset(broker, queue, start)?;
     if offset > min {
         return Ok((!wants_older && !start.reads_older).then_some(offset));

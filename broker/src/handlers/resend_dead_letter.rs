@@ -36,7 +36,11 @@ const QUEUE: u32 = 0;
 ///
 /// # Errors
 /// `ILLEGAL_OPERATION`, with the remedy, if the group might not receive the copy.
-pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult, ResponseError> {
+pub fn resend(
+    broker: &Broker,
+    r: &ResendDeadLetter<'_>,
+    may_block: bool,
+) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
     let mut batch = Batch::default();
     let group = &*r.group;
@@ -51,7 +55,8 @@ pub fn resend(broker: &Broker, r: &ResendDeadLetter<'_>) -> Result<HandlerResult
     })?;
 
     let missing = || rejected(group, &format!("it has no such dead letter at {}; list them again", r.offset));
-    let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
+    let bytes =
+        by_offset::message(broker, r.offset, may_block).map_err(|error| error.unless_pending(missing))?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     // Access control has only checked the permissions for this group's dead letters.
     if record.topic != dlq_topic(group) {

@@ -30,7 +30,11 @@ use crate::writes::append::{self, Appended};
 use crate::writes::copy::copy_to;
 
 /// Stores a failed message as a retry or a dead letter. It is acknowledged with the same durability as a send.
-pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResult, ResponseError> {
+pub fn send_back(
+    broker: &Broker,
+    r: &SendMessageBack<'_>,
+    may_block: bool,
+) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
     let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
@@ -43,7 +47,8 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<HandlerResu
     };
     let group = find_group(broker, &r.group)?;
     let missing = || ResponseError::failed(format!("look message by offset failed, {}", r.offset));
-    let bytes = by_offset::message(broker, r.offset).map_err(|_| missing())?;
+    let bytes =
+        by_offset::message(broker, r.offset, may_block).map_err(|error| error.unless_pending(missing))?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     if !record.matches_ids(&[r.origin_msg_id.as_deref()]) {
         // The message was lost in a failover. On this error, Java clients send it to the retry topic themselves.

@@ -47,7 +47,7 @@ pub fn send(
     frame: &FrameView<'_>,
 ) -> Result<HandlerResult, ResponseError> {
     if broker.access.authorizer.is_on() {
-        Request { broker, peer, frame }.authorize()?;
+        Request { broker, peer, frame, may_block: false }.authorize()?;
     }
     check_limits(broker)?;
 

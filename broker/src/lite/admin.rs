@@ -171,7 +171,7 @@ fn offsets_of(context: &LiteContext<'_>, lag: &Lag) -> Result<OffsetWrapper, Res
 }
 
 fn store_time(context: &LiteContext<'_>, topic: &LiteTopic, offset: u64) -> Result<i64, ResponseError> {
-    Ok(pointer::read(&context.store, &topic.slot, offset)?.map_or(NONE.into(), |(_, ms)| ms))
+    Ok(pointer::read(&context.store, &topic.slot, offset, true)?.map_or(NONE.into(), |(_, ms)| ms))
 }
 
 fn groups_by_parent(context: &LiteContext<'_>) -> BTreeMap<String, BTreeSet<String>> {

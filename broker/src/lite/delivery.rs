@@ -93,24 +93,28 @@ pub(super) fn choose(
 
     let inbox = group.inbox(&request.client_id);
     done.iter().for_each(|name| _ = inbox.pending.remove(name));
-    // Advance the round-robin position before reading, so that an unreadable lite topic does not block the others.
-    if let Some(first) = batches.first() {
-        inbox.last = first.name.clone();
-    }
     (batches, blocked)
 }
 
-/// Reads as many of the chosen messages as fit a response, at least one. Blocks on disk I/O.
+/// Moves the round-robin position past a batch that is not delivered, so that its lite topic does not block the others.
+pub(super) fn pass_over(group: &mut Group, request: &PopLiteMessage, batch: &Batch) {
+    if group.clients.contains_key(request.client_id.as_str()) {
+        group.inbox(&request.client_id).last = batch.name.clone();
+    }
+}
+
+/// Reads as many of the chosen messages as fit a response, at least one.
 ///
 /// # Errors
-/// The first message cannot be read. A later read error only shortens the response.
-pub(super) fn read(catalog: &Catalog, batches: &mut [Batch]) -> Result<(), ResponseError> {
+/// The first message cannot be read. A later read error only shortens the response. Unless `wait` is set, the
+/// result is pending if any message is not in memory.
+pub(super) fn read(catalog: &Catalog, batches: &mut [Batch], wait: bool) -> Result<(), ResponseError> {
     let mut bytes = 0;
     let max_bytes = catalog.config.max_pull_bytes.min(MAX_FRAME / 2);
     for batch in batches {
         for offset in &batch.offsets {
-            let record = match read_message(catalog, &batch.topic, *offset) {
-                Err(error) if bytes > 0 => {
+            let record = match read_message(catalog, &batch.topic, *offset, wait) {
+                Err(error) if bytes > 0 && error.pending.is_none() => {
                     warn!(lite_topic = &*batch.name, "pop: {}", error.remark);
                     return Ok(());
                 }
@@ -191,9 +195,16 @@ fn queue_state_of(
     queue_state
 }
 
-fn read_message(catalog: &Catalog, topic: &LiteTopic, offset: u64) -> Result<Option<Vec<u8>>, ResponseError> {
-    let Some((pointer, _)) = pointer::read(&catalog.store, &topic.slot, offset)? else { return Ok(None) };
-    pointer::with_record(&catalog.store, pointer.at, |record| {
+fn read_message(
+    catalog: &Catalog,
+    topic: &LiteTopic,
+    offset: u64,
+    wait: bool,
+) -> Result<Option<Vec<u8>>, ResponseError> {
+    let Some((pointer, _)) = pointer::read(&catalog.store, &topic.slot, offset, wait)? else {
+        return Ok(None);
+    };
+    pointer::with_record(&catalog.store, pointer.at, wait, |record| {
         encode(record, &pointer.name, topic.client_offset(offset))
     })
 }

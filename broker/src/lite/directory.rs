@@ -78,7 +78,7 @@ impl Directory {
             Directory { generation, parents: HashMap::new(), slots, free, shares: Shares::default() };
 
         for slot in queues {
-            let last = pointer::read(&replica.store, &slot, slot.next().saturating_sub(1))?;
+            let last = pointer::read(&replica.store, &slot, slot.next().saturating_sub(1), true)?;
             if let Some((Pointer { parent, name, base, at }, last_ms)) = last {
                 let holder = Holder::of_name(&parent);
                 directory.put(&parent, &name, LiteTopic { slot, base, last_ms, last_physical: at, holder });

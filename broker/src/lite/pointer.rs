@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use store::{Batch, Queue, ReadError, Store};
 
 use crate::connection::error::ResponseError;
-use crate::reads::cursor::first_entry;
+use crate::reads::by_offset;
+use crate::reads::cursor::entry_from;
 use crate::replica::Replica;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -32,29 +33,33 @@ pub(super) fn push(replica: &Replica, batch: &mut Batch, slot: &Arc<Queue>, poin
     batch.push(slot.clone(), &record, 0, std::iter::empty());
 }
 
-/// Returns the pointer at an offset of a slot and its store time, or `None` if there is none. Blocks on disk I/O.
+/// Returns the pointer at an offset of a slot and its store time, or `None` if there is none. Unless `wait` is set,
+/// the result may be pending.
 pub(super) fn read(
     store: &Store,
     slot: &Queue,
     offset: u64,
+    wait: bool,
 ) -> Result<Option<(Pointer, i64)>, ResponseError> {
-    let entry = first_entry(slot, offset).map_err(ResponseError::failed)?;
+    let entry = entry_from(slot, offset, wait)?;
     let Some(entry) = entry.filter(|entry| entry.queue_offset == offset) else { return Ok(None) };
 
     let decode = |record: &Record<'_>| match serde_json::from_slice::<Option<Pointer>>(record.body) {
         Ok(pointer) => Ok(pointer.map(|pointer| (pointer, record.store_timestamp))),
         Err(e) => Err(ResponseError::failed(format!("read offset {offset} of {slot:?}: {e}"))),
     };
-    with_record(store, entry.physical, decode)?.unwrap_or(Ok(None))
+    with_record(store, entry.physical, wait, decode)?.unwrap_or(Ok(None))
 }
 
-/// Calls `f` with the record at a physical offset. Returns `None` if retention has removed it. Blocks on disk I/O.
+/// Calls `f` with the record at a physical offset. Returns `None` if retention has removed it. Unless `wait` is set,
+/// the result may be pending.
 pub(super) fn with_record<T>(
     store: &Store,
     at: u64,
+    wait: bool,
     f: impl FnOnce(&Record<'_>) -> T,
 ) -> Result<Option<T>, ResponseError> {
-    let bytes = match store.read_record(at) {
+    let bytes = match by_offset::read_record(store, at, wait) {
         Err(ReadError::Outside { begin, .. }) if at < begin => return Ok(None),
         read => read?,
     };

@@ -17,12 +17,13 @@ use tokio::task::JoinSet;
 use super::delivery::{self, Blocked};
 use super::{LiteContext, checks, offsets, with_state};
 use crate::broker::Broker;
-use crate::clock::{blocking, now_ms};
+use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
-use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::response::{HandlerResult, LongPoll, SuspendedRequest};
 use crate::connection::wake::WakeHandle;
 use crate::pop::queue_state::PopParams;
 use crate::reads::checks::check_may_consume;
+use crate::reads::disk_pool::{DiskNeed, Lane};
 use crate::reads::tags::TagFilter;
 use crate::tables::budget::{Reservation, SUSPENDED_BYTES};
 use crate::tables::catalog::Catalog;
@@ -40,7 +41,13 @@ pub fn pop(mut request: PopLiteMessage) -> Result<HandlerResult, ResponseError> 
     request.attempt_id.take_if(|id| id.is_empty());
     request.attempt_id.iter().try_for_each(|id| checks::id("attemptId", id))?;
 
-    Ok(HandlerResult::suspend(Pop { request, is_notification: false, suspension: None, is_admitted: false }))
+    Ok(HandlerResult::suspend(Pop {
+        request,
+        is_notification: false,
+        suspension: None,
+        is_admitted: false,
+        needs_disk: false,
+    }))
 }
 
 /// Returns a long poll that completes as soon as a pop of this client would return messages.
@@ -55,7 +62,13 @@ pub fn notification(r: &PeekMessage<'_>, client_id: &str) -> Result<HandlerResul
         poll_time: r.poll_time,
         attempt_id: None,
     };
-    Ok(HandlerResult::suspend(Pop { request, is_notification: true, suspension: None, is_admitted: false }))
+    Ok(HandlerResult::suspend(Pop {
+        request,
+        is_notification: true,
+        suspension: None,
+        is_admitted: false,
+        needs_disk: false,
+    }))
 }
 
 struct Pop {
@@ -64,6 +77,8 @@ struct Pop {
     suspension: Option<Suspension>,
     /// Whether the last attempt to suspend it was within the limit.
     is_admitted: bool,
+    /// Whether the last poll has chosen messages that are not in memory.
+    needs_disk: bool,
 }
 
 /// The wake-up sources of a suspended pop, other than its inbox.
@@ -84,7 +99,20 @@ impl LongPoll for Pop {
     }
 
     fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
-        self.try_pop(&broker.lite_context()).transpose().inspect(|_| self.unregister(broker))
+        let response = self.try_pop(&broker.lite_context(), false).transpose();
+        if response.is_some() || self.needs_disk {
+            self.unregister(broker);
+        }
+        response
+    }
+
+    fn disk_need(&self) -> Option<DiskNeed> {
+        self.needs_disk.then_some(DiskNeed { lane: Lane::Consumers, bytes: 0 })
+    }
+
+    fn poll_blocking(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        self.is_admitted = true;
+        self.try_pop(&broker.lite_context(), true).transpose()
     }
 
     /// Only stores the wake handle. The next poll registers it with whatever blocks the pop.
@@ -113,8 +141,11 @@ impl LongPoll for Pop {
 
     fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
         self.unregister(broker);
-        if let Some(response) = self.try_pop(&broker.lite_context())? {
+        if let Some(response) = self.try_pop(&broker.lite_context(), false)? {
             return Ok(response);
+        }
+        if self.needs_disk {
+            return Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)));
         }
 
         let has_waited = self.is_admitted || self.timeout().is_zero();
@@ -133,7 +164,12 @@ impl LongPoll for Pop {
 }
 
 impl Pop {
-    fn try_pop(&mut self, context: &LiteContext<'_>) -> Result<Option<HandlerResult>, ResponseError> {
+    fn try_pop(
+        &mut self,
+        context: &LiteContext<'_>,
+        wait: bool,
+    ) -> Result<Option<HandlerResult>, ResponseError> {
+        self.needs_disk = false;
         let config = self.check(context)?;
         let request = &self.request;
         let params = PopParams {
@@ -161,13 +197,20 @@ impl Pop {
             return Ok(Some(HandlerResult::fields(NotificationReply { has_msg: true, polling_full: false })));
         }
 
-        // The lite topics that already have an offset keep working when there is no room for more.
-        let check_room =
-            |batch: &delivery::Batch| offsets::check_room(context, &request.consumer_group, &batch.topic);
-        check_room(&batches[0])?;
-        batches.retain(|batch| check_room(batch).is_ok());
+        match self.read(context, &mut batches, wait) {
+            Ok(()) => {}
+            Err(error) if error.pending.is_some() => {
+                self.needs_disk = true;
+                return Ok(None);
+            }
+            Err(error) => {
+                return with_state(context, |state| {
+                    delivery::pass_over(state.groups.get(&config), request, &batches[0]);
+                    Err(error)
+                });
+            }
+        }
 
-        blocking(|| delivery::read(context, &mut batches))?;
         let (body, attempts) = with_state(context, |state| {
             Ok(delivery::mark_in_flight(
                 context,
@@ -188,6 +231,23 @@ impl Pop {
         context.rates.found.fetch_add(1, Relaxed);
         context.rates.got.fetch_add(attempts.len() as u64, Relaxed);
         Ok(Some(HandlerResult::fields_and_bytes(self.fields(params.now_ms, &attempts), body)))
+    }
+
+    /// Reads the messages of the batches that may be delivered. The first batch always remains.
+    fn read(
+        &self,
+        context: &LiteContext<'_>,
+        batches: &mut Vec<delivery::Batch>,
+        wait: bool,
+    ) -> Result<(), ResponseError> {
+        // The lite topics that already have an offset keep working when there is no room for more.
+        let check_room = |batch: &delivery::Batch| {
+            offsets::check_room(context, &self.request.consumer_group, &batch.topic)
+        };
+        check_room(&batches[0])?;
+        batches.extract_if(1.., |batch| check_room(batch).is_err()).for_each(drop);
+
+        delivery::read(context, batches, wait)
     }
 
     /// Checks permissions and configuration. Runs on every poll, because they may change while the pop is suspended.

@@ -92,7 +92,7 @@ pub(crate) fn has_message(
     let first =
         partition_point(&topic.slot, |entry| entry.physical < physical).map_err(ResponseError::failed)?;
     for offset in first..topic.slot.next() {
-        match pointer::read(&broker.store, &topic.slot, offset)? {
+        match pointer::read(&broker.store, &topic.slot, offset, true)? {
             Some((pointer, _)) if pointer.at >= physical => return Ok(pointer.at == physical),
             _ => {}
         }

@@ -18,8 +18,9 @@ use super::state::State;
 use super::{journal, when_durable};
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
-use crate::connection::error::ResponseError;
+use crate::connection::error::{Medium, ResponseError};
 use crate::connection::response::HandlerResult;
+use crate::reads::by_offset;
 
 /// Maximum number of items in a page.
 const MAX_PAGE: usize = 1000;
@@ -28,7 +29,11 @@ const PAGE_BYTES: usize = 256 << 10;
 /// How many names one request compares with its filter, while writes wait.
 const MAX_SCANNED: usize = 10_000;
 
-pub fn retained(broker: &Broker, request: &ListRetained) -> Result<HandlerResult, ResponseError> {
+pub fn retained(
+    broker: &Broker,
+    request: &ListRetained,
+    may_block: bool,
+) -> Result<HandlerResult, ResponseError> {
     let (generation, (rows, next)) = broker
         .mqtt
         .with_state(broker, |generation, state| (generation, select_retained(state, request, now_ms())))?;
@@ -45,6 +50,9 @@ pub fn retained(broker: &Broker, request: &ListRetained) -> Result<HandlerResult
     };
 
     if !rows.is_empty() {
+        if !may_block {
+            return Err(ResponseError::pending(Medium::Disk));
+        }
         blocking(|| rows.iter().try_for_each(&mut read)).map_err(ResponseError::failed)?;
     }
     Ok(when_durable(broker, generation, &page))
@@ -91,11 +99,15 @@ fn select_retained(state: &State, request: &ListRetained, now_ms: i64) -> (Vec<R
 }
 
 /// Responds with the records of the first locations, as many as fit in a page.
-pub fn fetch(broker: &Broker, locations: Vec<Location>) -> Result<HandlerResult, ResponseError> {
+pub fn fetch(
+    broker: &Broker,
+    locations: Vec<Location>,
+    may_block: bool,
+) -> Result<HandlerResult, ResponseError> {
     let mut records = Vec::new();
     let mut bytes = 0;
     for location in locations.into_iter().take(MAX_PAGE) {
-        let record = match blocking(|| broker.store.read_record(location.offset)) {
+        let record = match by_offset::read_record(&broker.store, location.offset, may_block) {
             Ok(record) => Some(record.into_boxed_slice()),
             // Retention has deleted it, or a master has lost the end of its log.
             Err(ReadError::Outside { .. }) => None,

@@ -16,11 +16,11 @@ use protocol::mqtt::{Read, ReadFrom, ReadResult};
 use store::{Entry, Queue, ReadError, Store};
 
 use crate::broker::Broker;
-use crate::clock::blocking;
-use crate::connection::error::ResponseError;
-use crate::connection::response::{HandlerResult, LongPoll};
+use crate::connection::error::{Medium, ResponseError};
+use crate::connection::response::{HandlerResult, LongPoll, SuspendedRequest};
 use crate::connection::wake::WakeHandle;
 use crate::reads::cursor::{count_fitting, first_entry};
+use crate::reads::disk_pool::{DiskNeed, Lane};
 use crate::reads::tags::TagFilter;
 use crate::tables::topics::{MAX_QUEUES, queues_in_use};
 
@@ -71,7 +71,15 @@ pub fn read(broker: &Broker, request: Read) -> Result<HandlerResult, ResponseErr
     };
 
     let timeout = Duration::from_millis(wait_ms.min(MAX_WAIT_MS).into());
-    Ok(HandlerResult::suspend(Poll { list, number, from, timeout, queues: Queues::default(), watched: None }))
+    Ok(HandlerResult::suspend(Poll {
+        list,
+        number,
+        from,
+        timeout,
+        queues: Queues::default(),
+        watched: None,
+        needs_disk: false,
+    }))
 }
 
 impl Lists {
@@ -173,10 +181,23 @@ struct Poll {
     /// The queues of the last attempt.
     queues: Queues,
     watched: Option<(WakeHandle, Queues)>,
+    /// Whether the last attempt would have read beyond the tail cache.
+    needs_disk: bool,
 }
 
 impl Poll {
-    fn read(&mut self, broker: &Broker) -> Result<ReadResult, ResponseError> {
+    /// Returns `None` if the read has to be made in the disk pool.
+    fn try_read(&mut self, broker: &Broker) -> Option<Result<ReadResult, ResponseError>> {
+        let result = self.read(broker, false);
+        self.needs_disk = result.as_ref().is_err_and(|error| error.pending.is_some());
+        if self.needs_disk {
+            self.unwatch(broker);
+            return None;
+        }
+        Some(result)
+    }
+
+    fn read(&mut self, broker: &Broker, wait: bool) -> Result<ReadResult, ResponseError> {
         let store = &broker.store;
         let generation = broker.store.role_generation();
         // Fixed before the topics and their queues are looked at, so that every record before it is found.
@@ -187,16 +208,15 @@ impl Poll {
             ReadFrom::End => end,
             ReadFrom::Offset { offset } if offset > store.written() => return Ok(ReadResult::Truncated),
             ReadFrom::Offset { offset } => offset,
-            ReadFrom::Time { ms } => {
-                blocking(|| offset_at(store, &self.queues, ms))?.map_or(end, |at| at.min(end))
-            }
+            ReadFrom::Time { .. } if !wait => return Err(ResponseError::pending(Medium::Disk)),
+            ReadFrom::Time { ms } => offset_at(store, &self.queues, ms)?.map_or(end, |at| at.min(end)),
         };
 
         let (next, records) = match from {
             // A new master confirms what its predecessor had confirmed only when its slaves have reported.
             _ if from >= end => (from, Vec::new()),
-            _ if end - from <= store.cached_bytes() as u64 => merge(store, &self.queues, from, end)?,
-            _ => blocking(|| merge(store, &self.queues, from, end))?,
+            _ if wait || end - from <= store.cached_bytes() as u64 => merge(store, &self.queues, from, end)?,
+            _ => return Err(ResponseError::pending(Medium::Disk)),
         };
 
         if !broker.is_master_in(generation) {
@@ -241,7 +261,7 @@ impl LongPoll for Poll {
     }
 
     fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
-        let result = self.read(broker);
+        let result = self.try_read(broker)?;
         let is_idle = |offset| matches!(&result, Ok(ReadResult::Records { from, records, .. }) if *from == offset && records.is_empty());
         // The queues can have changed since they were watched.
         let is_watched = self.watched.as_ref().is_none_or(|(_, queues)| Arc::ptr_eq(queues, &self.queues));
@@ -254,6 +274,15 @@ impl LongPoll for Poll {
 
         self.unwatch(broker);
         Some(result.map(|result| respond(broker, &result)))
+    }
+
+    fn disk_need(&self) -> Option<DiskNeed> {
+        self.needs_disk.then_some(DiskNeed { lane: Lane::Consumers, bytes: 0 })
+    }
+
+    /// Responds even without records, because that moves the gateway to the end of the log, where it needs no disk.
+    fn poll_blocking(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        Some(self.read(broker, true).map(|result| respond(broker, &result)))
     }
 
     fn register(&mut self, broker: &Broker, waker: WakeHandle) -> bool {
@@ -272,7 +301,10 @@ impl LongPoll for Poll {
 
     fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
         self.unwatch(broker);
-        self.read(broker).map(|result| respond(broker, &result))
+        match self.try_read(broker) {
+            Some(result) => result.map(|result| respond(broker, &result)),
+            None => Ok(HandlerResult::Suspended(SuspendedRequest::Other(self))),
+        }
     }
 }
 

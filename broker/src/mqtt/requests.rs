@@ -19,6 +19,7 @@ pub fn dispatch(
     broker: &Broker,
     code: RequestCode,
     frame: &FrameView<'_>,
+    may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let body = frame.body;
     let mqtt = &broker.mqtt;
@@ -29,8 +30,8 @@ pub fn dispatch(
         }
         RequestCode::MQTT_READ => read::read(broker, decode(body)?),
         RequestCode::MQTT_LEASE => lease::renew(broker, &decode(body)?),
-        RequestCode::MQTT_RETAINED => queries::retained(broker, &decode(body)?),
-        RequestCode::MQTT_FETCH => queries::fetch(broker, decode(body)?),
+        RequestCode::MQTT_RETAINED => queries::retained(broker, &decode(body)?, may_block),
+        RequestCode::MQTT_FETCH => queries::fetch(broker, decode(body)?, may_block),
         RequestCode::MQTT_DELETE => write::delete(broker, &decode(body)?),
         RequestCode::MQTT_GET_SESSION => {
             let key = decode(body)?;

@@ -9,8 +9,9 @@ use std::time::Duration;
 use protocol::codes::ResponseCode;
 use protocol::requests::{NotificationReply, PeekMessage, PollingInfoReply, PopMessage};
 use store::Queue;
+use tokio::sync::Semaphore;
 
-use super::pop_message::{Pass, PopRequest};
+use super::pop_message::{ColdStop, Pass, PopRequest};
 use super::waiters::{WaitParams, WaitPosition};
 use super::{PopContext, is_serving};
 use crate::archive::cold;
@@ -19,6 +20,7 @@ use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
 use crate::connection::response::{HandlerResult, LongPoll, SuspendedRequest};
 use crate::connection::wake::WakeHandle;
+use crate::reads::disk_pool::{DiskNeed, Lane};
 use crate::tables::budget::{Reservation, SUSPENDED_BYTES};
 use crate::tables::offsets;
 
@@ -79,6 +81,9 @@ fn long_poll(
         is_rejected: false,
         is_waiting: false,
         is_extended: false,
+        cold_stop: None,
+        has_read_disk: false,
+        is_timed_out: false,
         place: Reservation::default(),
         memory: Reservation::default(),
     }))
@@ -98,15 +103,65 @@ struct Poll {
     is_waiting: bool,
     /// Whether the client's poll time is over, and the request waits only for the archive.
     is_extended: bool,
+    /// [`Pass::cold_stop`] at the last poll.
+    cold_stop: Option<ColdStop>,
+    /// Whether a pass has waited for the disk and found nothing.
+    has_read_disk: bool,
+    /// Whether the request is suspended only to finish its last pass.
+    is_timed_out: bool,
     place: Reservation,
     memory: Reservation,
 }
 
 impl Poll {
     /// Returns whether to respond. A notification cannot advance past filtered messages, so after a long run of them it
-    /// reports a message and lets a pop skip them.
+    /// reports a message and lets a pop skip them. It does the same instead of reading them from the disk again.
     fn is_satisfied(&self, pass: &Pass) -> bool {
-        pass.response.messages > 0 || (!self.request.is_pop && pass.is_partial)
+        let is_stuck = pass.is_partial || (self.has_read_disk && pass.cold_stop.is_some());
+        pass.response.messages > 0 || (!self.request.is_pop && is_stuck)
+    }
+
+    fn continues_after(&self, pass: &Pass) -> bool {
+        !self.is_satisfied(pass) && (pass.is_waiting || pass.cold_stop.is_some() || !self.is_extended)
+    }
+
+    /// Returns whether the request should wait for the archive beyond the client's poll time.
+    fn may_extend(&self) -> bool {
+        self.is_waiting && !self.is_rejected && self.timeout < cold::MIN_WAIT
+    }
+
+    /// Makes one pass, which blocks if it has a `cold_stop`.
+    fn try_pass(
+        &mut self,
+        broker: &Broker,
+        cold_stop: Option<&ColdStop>,
+    ) -> Option<Result<HandlerResult, ResponseError>> {
+        // An empty response makes the client retry immediately, and that request reaches the next master.
+        let pass = match is_serving(broker)
+            .then(|| self.request.pass_from(&broker.pop_context(), now_ms(), cold_stop))
+        {
+            Some(Ok(pass)) if self.continues_after(&pass) => pass,
+            last => {
+                self.leave(broker);
+                return Some(last.transpose().map(|pass| self.to_response(pass.unwrap_or_default())));
+            }
+        };
+
+        self.cold_stop = pass.cold_stop;
+        if self.cold_stop.is_some() {
+            self.leave(broker);
+            return None;
+        }
+
+        self.open = pass.open;
+        self.is_waiting = pass.is_waiting;
+        self.open.sort_unstable_by_key(|queue| queue.uid);
+        if let Some((wake_handle, watched)) = &self.watch
+            && (pass.is_partial || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
+        {
+            wake_handle.wake();
+        }
+        None
     }
 
     fn to_response(&self, pass: Pass) -> HandlerResult {
@@ -156,24 +211,27 @@ impl LongPoll for Poll {
     }
 
     fn poll(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
-        // An empty response makes the client retry immediately, and that request reaches the next master.
-        let pass = match is_serving(broker).then(|| self.request.pass(&broker.pop_context(), now_ms())) {
-            Some(Ok(pass)) if !self.is_satisfied(&pass) && (pass.is_waiting || !self.is_extended) => pass,
-            last => {
-                self.leave(broker);
-                return Some(last.transpose().map(|pass| self.to_response(pass.unwrap_or_default())));
-            }
-        };
+        self.try_pass(broker, None)
+    }
 
-        self.open = pass.open;
-        self.is_waiting = pass.is_waiting;
-        self.open.sort_unstable_by_key(|queue| queue.uid);
-        if let Some((wake_handle, watched)) = &self.watch
-            && (pass.is_partial || watched.iter().map(|q| q.uid).ne(self.open.iter().map(|q| q.uid)))
-        {
-            wake_handle.wake();
+    fn disk_need(&self) -> Option<DiskNeed> {
+        let bytes = self.registration.params.expression.len() + self.request.selector.tags.bytes();
+        self.cold_stop.as_ref().map(|_| DiskNeed { lane: Lane::Consumers, bytes })
+    }
+
+    fn disk_turn(&self) -> Option<Arc<Semaphore>> {
+        self.cold_stop.as_ref().filter(|_| self.request.is_pop).map(|stop| stop.readers.clone())
+    }
+
+    fn poll_blocking(&mut self, broker: &Broker) -> Option<Result<HandlerResult, ResponseError>> {
+        let cold_stop = self.cold_stop.take();
+        let response = self.try_pass(broker, cold_stop.as_ref());
+        if response.is_some() || self.cold_stop.is_some() {
+            return response;
         }
-        None
+
+        self.has_read_disk = true;
+        (self.is_timed_out && !self.may_extend()).then(|| Ok(self.to_response(Pass::default())))
     }
 
     fn register(&mut self, broker: &Broker, wake_handle: WakeHandle) -> bool {
@@ -198,14 +256,20 @@ impl LongPoll for Poll {
     }
 
     fn on_timeout(mut self: Box<Self>, broker: &Broker) -> Result<HandlerResult, ResponseError> {
-        match self.poll(broker) {
-            Some(response) => response,
-            None if self.is_waiting && !self.is_rejected && self.timeout < cold::MIN_WAIT => {
-                self.timeout = cold::MIN_WAIT;
-                self.is_extended = true;
-                Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)))
-            }
-            None => Ok(self.to_response(Pass::default())),
+        // The last pass may already have been made in the disk pool.
+        let has_passed = self.is_timed_out && self.cold_stop.is_none();
+        if !has_passed && let Some(response) = self.poll(broker) {
+            return response;
         }
+
+        self.is_timed_out = self.cold_stop.is_some();
+        if !self.is_timed_out {
+            if !self.may_extend() {
+                return Ok(self.to_response(Pass::default()));
+            }
+            self.timeout = cold::MIN_WAIT;
+            self.is_extended = true;
+        }
+        Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)))
     }
 }

@@ -4,37 +4,30 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use archive::pack::Records;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
-use protocol::message::{self, Decoded};
 use protocol::pop::{MAX_MESSAGES, Source};
-use protocol::properties::{self, names};
 use protocol::requests::{POP_AFTER_START, POP_FROM_FIRST, PeekMessage, PopMessage};
-use store::{Entry, Queue};
+use store::Queue;
+use tokio::sync::Semaphore;
 
 use super::choose::decide_order;
-use super::queue_state::{Offer, PopParams};
-use super::response::{PopResponse, RawRecord};
+use super::queue_state::PopParams;
+use super::response::PopResponse;
 use super::state::PopState;
-use super::subscription::{Slot, Start, Subscription};
-use super::{PopContext, archived, priority, retry_owner};
-use crate::archive::cold::{self, Miss};
-use crate::connection::error::ResponseError;
+use super::subscription::{Start, Subscription};
+use super::visit::{Visit, Visitor};
+use super::{PopContext, priority};
+use crate::clock::blocking;
+use crate::connection::error::{Medium, ResponseError};
 use crate::connection::response::HandlerResult;
-use crate::consumption::deleted_unread;
-use crate::handlers::pull_message;
 use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue};
-use crate::reads::cursor::count_fitting;
 use crate::reads::selector::{self, Selector};
-use crate::replica::Replica;
 use crate::tables::catalog::Catalog;
 
 /// Maximum length of an attempt id, in bytes. It is stored in the POP state of each queue.
 const MAX_ATTEMPT_ID: usize = 256;
-/// Maximum bytes of records in a response, unless it has only one. Leaves room for their handles in a frame.
-const MAX_BYTES: usize = 8 << 20;
 
 /// A validated pop, peek or notification request.
 pub struct PopRequest {
@@ -46,7 +39,7 @@ pub struct PopRequest {
     pub(super) orderly: bool,
     /// False for a peek or a notification, which change no state.
     pub(super) is_pop: bool,
-    max_messages: usize,
+    pub(super) max_messages: usize,
     invisible_ms: i64,
     start: Start,
     attempt_id: Option<String>,
@@ -57,25 +50,31 @@ pub struct PopRequest {
 pub struct Pass {
     /// The messages found.
     pub response: PopResponse,
-    /// The queues from which this request could take a new message.
+    /// The queues from which this request could take a new message. Only if it has none and has not blocked.
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
     pub(super) is_partial: bool,
     /// Whether a queue has messages that are still being read from the archive.
     pub(super) is_waiting: bool,
-    is_full: bool,
+    /// Set if the pass has stopped without messages at a queue that is not in memory.
+    pub(super) cold_stop: Option<ColdStop>,
+    pub(super) is_full: bool,
 }
 
-/// The archived messages of one queue that a pop may take.
-struct ArchivedOffer<'a> {
-    /// Queue offsets of the messages to deliver again.
-    redeliver: &'a [u64],
-    /// The next new messages, if they are in the archive.
-    upcoming: Option<Result<Records, Miss>>,
-    /// Maximum number of messages to take from `upcoming`.
-    max_new: usize,
-    /// The queue's local minimum offset.
-    min: u64,
+/// What a pass that blocks needs from the pass before it.
+pub(super) struct ColdStop {
+    /// Determines the order of the queues.
+    turn: usize,
+    /// The readers of the queue at which the pass has stopped. A pop must hold their permit while it blocks.
+    pub readers: Arc<Semaphore>,
+}
+
+impl Pass {
+    pub(super) fn watch(&mut self, queue: Arc<Queue>) {
+        if self.response.messages == 0 {
+            self.open.push(queue);
+        }
+    }
 }
 
 /// A queue of a subscription.
@@ -86,10 +85,19 @@ pub fn peek(
     context: &PopContext<'_>,
     r: &PeekMessage<'_>,
     now_ms: i64,
+    may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
-    let pass = PopRequest::from_peek(context, r)?.pass(context, now_ms)?;
+    let request = PopRequest::from_peek(context, r)?;
+    let mut pass = request.pass(context, now_ms)?;
+    if may_block && pass.cold_stop.is_some() {
+        pass = blocking(|| request.pass_from(context, now_ms, pass.cold_stop.as_ref()))?;
+    }
+
+    if pass.cold_stop.is_some() {
+        return Err(ResponseError::pending(Medium::Disk));
+    }
     if pass.is_waiting && pass.response.messages == 0 {
-        return Err(Miss::Pending.into());
+        return Err(ResponseError::pending(Medium::Archive));
     }
     Ok(HandlerResult::Ready(pass.response.into_reply(ResponseCode::PULL_NOT_FOUND)))
 }
@@ -156,9 +164,20 @@ impl PopRequest {
         PopParams { now_ms: 0, invisible_ms: 0, orderly: self.orderly, attempt_id }.holder()
     }
 
-    /// Visits the queues once. Repeats all checks, because the configuration may have changed while the request was
-    /// suspended.
+    /// Visits the queues once, without waiting for records. Repeats all checks, because the configuration may have changed
+    /// while the request was suspended.
     pub fn pass(&self, context: &PopContext<'_>, now_ms: i64) -> Result<Pass, ResponseError> {
+        self.pass_from(context, now_ms, None)
+    }
+
+    /// Like [`PopRequest::pass`]. Given the [`Pass::cold_stop`] of an earlier pass, it visits the queues in the same order,
+    /// and waits for the disk until it has messages.
+    pub(super) fn pass_from(
+        &self,
+        context: &PopContext<'_>,
+        now_ms: i64,
+        cold_stop: Option<&ColdStop>,
+    ) -> Result<Pass, ResponseError> {
         let pop_state = context.pop.state(context)?;
         let topic = self.check_topic(context)?;
         let group = find_consumer_group(context, &self.group, &self.topic)?;
@@ -166,28 +185,22 @@ impl PopRequest {
         let attempt_id = self.attempt_id.as_deref();
         let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
+        let turn = cold_stop.map_or_else(|| own.lock().turn, |stop| stop.turn);
 
-        let mut pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
-        let mut failure = None;
-        for (subscription, id) in self.queue_refs(context, &pop_state, &own, &topic, &group, &params)? {
-            let mut state = subscription.lock();
-            let Some(slot) = state.slots.get_mut(&id) else { continue };
-            if !pass.is_full {
-                // An unreadable queue must not block the messages of the others.
-                failure = self.visit(context, &pop_state, &group, slot, &params, &mut pass).err().or(failure);
-            }
-            pass.response.fields.rest_num +=
-                slot.queue.bounds().1.saturating_sub(slot.queue_state.next()) as i64;
-        }
+        let pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
+        let mut visitor = Visitor { request: self, context, pop_state: &pop_state, params, pass };
+        let queues = self.queue_refs(&visitor, &own, &topic, &group, turn)?;
+        let readers = visit_all(&mut visitor, queues, cold_stop)?;
 
-        if pass.response.messages == 0 {
-            return failure.map_or(Ok(pass), Err);
-        }
-
-        if self.is_pop {
+        let pass = Pass { cold_stop: readers.map(|readers| ColdStop { turn, readers }), ..visitor.pass };
+        let messages = pass.response.messages;
+        // A pop uses up its turn before it waits, so that concurrent pops read different queues.
+        if self.is_pop && cold_stop.is_none() && (messages > 0 || pass.cold_stop.is_some()) {
             own.lock().turn += 1;
+        }
+        if self.is_pop && messages > 0 {
             context.rates.found.fetch_add(1, Relaxed);
-            context.rates.got.fetch_add(pass.response.messages as u64, Relaxed);
+            context.rates.got.fetch_add(messages as u64, Relaxed);
         }
         Ok(pass)
     }
@@ -237,13 +250,13 @@ impl PopRequest {
     /// Returns the queues to visit, in order.
     fn queue_refs(
         &self,
-        catalog: &Catalog,
-        pop_state: &PopState,
+        visitor: &Visitor<'_>,
         own: &Arc<Subscription>,
         topic: &TopicConfig,
         group: &SubscriptionGroupConfig,
-        params: &PopParams<'_>,
+        turn: usize,
     ) -> Result<Vec<QueueRef>, ResponseError> {
+        let Visitor { context: catalog, pop_state, params, .. } = visitor;
         let ids = self.queue_id.map_or(0..topic.read_queue_nums as u32, |id| id..id + 1);
         let queues = ids.map(|id| (own.clone(), id)).collect();
 
@@ -259,227 +272,59 @@ impl PopRequest {
 
         if self.orderly {
             // Orderly pops create no retries, but the retry queues also hold resent dead letters.
-            let mut queue_refs: Vec<QueueRef> = decide_order(queues, retries, own.lock().turn, 0);
+            let mut queue_refs: Vec<QueueRef> = decide_order(queues, retries, turn, 0);
             queue_refs.sort_by_cached_key(|(subscription, id)| {
-                !subscription.lock().slots.get(id).is_some_and(|slot| slot.queue_state.is_repeated_by(params))
+                let state = subscription.lock();
+                let slot = state.slots.get(id);
+                let is_repeated = slot.is_some_and(|slot| slot.queue_state.is_repeated_by(params));
+                let is_being_read = self.attempt_id.is_some()
+                    && slot.is_some_and(|slot| slot.disk_attempt_id == self.attempt_id);
+                (!is_repeated, !is_being_read)
             });
             return Ok(queue_refs);
         }
-        Ok(decide_order(queues, retries, own.lock().turn, priority::percent(topic, group)))
-    }
-
-    /// Adds the messages of one queue. They are marked in flight only after their records are read.
-    fn visit(
-        &self,
-        context: &PopContext<'_>,
-        pop_state: &PopState,
-        group: &Arc<SubscriptionGroupConfig>,
-        slot: &mut Slot,
-        params: &PopParams<'_>,
-        pass: &mut Pass,
-    ) -> Result<(), ResponseError> {
-        let limits = &context.config.pop;
-        let (min, max) = slot.queue.bounds();
-        let mut upcoming = None;
-        if slot.queue_state.committed() >= min || !cold::covers(context, &slot.queue.topic) {
-            context.pop.counters.dropped.fetch_add(slot.skip_deleted(context, &self.group, min), Relaxed);
-        } else {
-            upcoming = cold::records(context, &slot.queue, slot.queue_state.next(), min).transpose();
-            let next = slot.queue_state.next();
-            let continues_at =
-                upcoming.as_ref().map_or(min, |found| found.as_ref().map_or(next, |r| r.offsets.start));
-            if next < continues_at {
-                deleted_unread::on_skipped(context, &self.group, &slot.queue, next..continues_at);
-            }
-            if upcoming.is_none() {
-                slot.queue_state.mark_in_flight(params, &[], min);
-            }
-        }
-
-        let Offer { mut redeliver, max_new } =
-            slot.queue_state.offer(params, self.max_messages - pass.response.messages);
-        let max_new = max_new.min(limits.in_flight_per_queue.saturating_sub(slot.queue_state.in_flight()));
-        let max_new = pop_state.room(limits.in_flight, &self.group, max_new);
-        let upcoming = upcoming.filter(|_| max_new > 0);
-        let is_archived = upcoming.is_some() || redeliver.first().is_some_and(|first| *first < min);
-        if max_new > 0 || is_archived {
-            pass.open.push(slot.queue.clone());
-        }
-
-        let mut bytes = Vec::new();
-        let (mut found, next) = if is_archived {
-            redeliver.retain(|offset| *offset < min);
-            let offer = ArchivedOffer { redeliver: &redeliver, upcoming, max_new, min };
-            let next = self.read_archived(context, slot, offer, pass, &mut bytes)?;
-            (cold::decode_all(&bytes).collect(), next)
-        } else {
-            let offer = Offer { redeliver, max_new };
-            let Some((entries, mut next)) = self.choose_local(context, group, slot, offer, max, pass)? else {
-                return Ok(());
-            };
-            let sizes = entries.iter().map(|entry| entry.size);
-            let fitting = count_fitting(sizes, pass.response.body.len(), max_bytes(context));
-            let found = read(context, &entries[..fitting], &mut bytes)?;
-            if let Some(left) = entries.get(found.len()) {
-                next = left.queue_offset;
-                pass.is_full = true;
-                pass.is_partial = true;
-            }
-            (found, next)
-        };
-
-        found.retain(|(record, _)| {
-            if record.topic == self.topic {
-                retry_owner::is_visible_to(record, &self.group)
-            } else {
-                retry_owner::popped_topic(record, &self.group).is_some()
-            }
-        });
-
-        let mut attempts = vec![0; found.len()];
-        if self.is_pop {
-            attempts = mark_in_flight(slot, params, &found, next);
-            pop_state.on_delivered(&self.group, found.len());
-        }
-
-        pass.response.add(&context.config.name, &self.topic, &found, &attempts);
-        pass.is_full |= pass.response.messages >= self.max_messages;
-        Ok(())
-    }
-
-    /// Returns the index entries of the offered messages below `max`, and the first offset that is still new. Returns
-    /// `None` if the queue must be visited again.
-    fn choose_local(
-        &self,
-        context: &PopContext<'_>,
-        group: &Arc<SubscriptionGroupConfig>,
-        slot: &Slot,
-        offer: Offer,
-        max: u64,
-        pass: &mut Pass,
-    ) -> Result<Option<(Vec<Entry>, u64)>, ResponseError> {
-        let Offer { redeliver, max_new } = offer;
-        let mut entries = entries_at(&slot.queue, redeliver)?;
-        let mut next = slot.queue_state.next();
-
-        if max_new > 0 && next < max {
-            let chosen =
-                pull_message::choose(context, group, &slot.queue, &self.selector, next..max, max_new);
-            let (chosen, scanned_end) = chosen.map_err(ResponseError::failed)?;
-            if slot.queue.bounds().0 > next {
-                // Retention ran during the selection, which may have skipped messages. The next visit finds them in the
-                // archive, or counts them as deleted.
-                pass.is_partial = true;
-                return Ok(None);
-            }
-            entries.extend(chosen);
-            next = scanned_end;
-            pass.is_partial |= next < max;
-        }
-        Ok(Some((entries, next)))
-    }
-
-    /// Appends to `bytes` the archived messages to redeliver, and then the new ones. Returns the first offset that is
-    /// still new.
-    fn read_archived(
-        &self,
-        context: &PopContext<'_>,
-        slot: &mut Slot,
-        offer: ArchivedOffer<'_>,
-        pass: &mut Pass,
-        bytes: &mut Vec<u8>,
-    ) -> Result<u64, ResponseError> {
-        let ArchivedOffer { redeliver, upcoming, max_new, min } = offer;
-        let used = pass.response.body.len();
-        let mut next = slot.queue_state.next();
-        let room = max_bytes(context).saturating_sub(used);
-
-        let has_room = archived::read_in_flight(context, slot, redeliver, min, room, bytes);
-        match has_room.and_then(|has_room| upcoming.filter(|_| has_room).transpose()) {
-            Ok(upcoming) => {
-                if let Some(records) = upcoming {
-                    let limits = cold::Limits { messages: max_new, bytes: room };
-                    next = cold::select(&records, |record| self.selector.matches(record), limits, bytes).1;
-                    cold::read_ahead(context, &slot.queue, &records);
-                }
-                pass.is_partial = true;
-            }
-            Err(Miss::Pending) => pass.is_waiting = true,
-            Err(failed) if bytes.is_empty() => return Err(failed.into()),
-            Err(_) => {}
-        }
-
-        // Only the first message of a response may exceed the limit.
-        if used > 0 && bytes.len() > room {
-            bytes.clear();
-            next = slot.queue_state.next();
-            pass.is_full = true;
-        }
-        Ok(next)
+        Ok(decide_order(queues, retries, turn, priority::percent(topic, group)))
     }
 }
 
-/// Marks the found messages as in flight, and returns the number of earlier attempts for each.
-fn mark_in_flight(slot: &mut Slot, params: &PopParams<'_>, found: &[RawRecord<'_>], next: u64) -> Vec<i32> {
-    let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
-    let attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
-    if let Some(holder) = params.holder() {
-        for (record, _) in found {
-            if properties::get(record.properties, names::SHARDING_KEY).is_some() {
-                slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
+/// Visits queues in order. The pass ends at one that is not in memory, unless it has no messages yet and may block.
+/// Passing over that queue would ignore its priority, and could starve it. If it ends there without messages, returns
+/// [`ColdStop::readers`].
+fn visit_all(
+    visitor: &mut Visitor<'_>,
+    queues: Vec<QueueRef>,
+    earlier: Option<&ColdStop>,
+) -> Result<Option<Arc<Semaphore>>, ResponseError> {
+    let mut failure = None;
+    for (subscription, id) in queues {
+        let mut state = subscription.lock();
+        let Some(slot) = state.slots.get_mut(&id) else { continue };
+
+        let is_empty = visitor.pass.response.messages == 0;
+        let mut visit = if visitor.pass.is_full { Ok(Visit::Done) } else { visitor.visit(slot) };
+        if is_empty && visit == Ok(Visit::NeedsDisk) {
+            let readers = slot.disk_readers.clone();
+            let Some(earlier) = earlier else { return Ok(Some(readers)) };
+
+            drop(state);
+            visit = visitor.visit_blocking(&subscription, id, &earlier.readers);
+            if visit == Ok(Visit::NeedsDisk) {
+                return Ok(Some(readers));
             }
+            state = subscription.lock();
+        }
+
+        match visit {
+            Ok(Visit::Done) => {}
+            Ok(Visit::NeedsDisk) => visitor.pass.is_full = true,
+            // An unreadable queue must not block the messages of the others.
+            Err(error) => failure = Some(error),
+        }
+        if let Some(slot) = state.slots.get(&id) {
+            let unread = slot.queue.bounds().1.saturating_sub(slot.queue_state.next());
+            visitor.pass.response.fields.rest_num += unread as i64;
         }
     }
 
-    if params.orderly {
-        for (record, _) in found {
-            if let Some(message_group) = properties::get(record.properties, names::SHARDING_KEY) {
-                slot.queue_state.set_message_group(record.queue_offset as u64, message_group);
-            }
-        }
-    }
-
-    slot.due_ms = slot.due_ms.min(params.now_ms.saturating_add(params.invisible_ms));
-    attempts
-}
-
-fn max_bytes(replica: &Replica) -> usize {
-    replica.config.max_pull_bytes.min(MAX_BYTES)
-}
-
-/// Returns the index entries at these offsets.
-pub(super) fn entries_at(
-    queue: &Queue,
-    offsets: impl IntoIterator<Item = u64>,
-) -> Result<Vec<Entry>, ResponseError> {
-    let entry = |offset| {
-        let mut one = Vec::new();
-        pull_message::fetch(queue, offset..offset + 1, 1, &mut one).map_err(ResponseError::failed)?;
-        let missing =
-            || ResponseError::failed(format!("queue {} of {} has no offset {offset}", queue.id, queue.topic));
-        one.pop().filter(|entry| entry.queue_offset == offset).ok_or_else(missing)
-    };
-    offsets.into_iter().map(entry).collect()
-}
-
-/// Reads the records of these entries into an empty buffer, up to the first damaged one.
-pub(crate) fn read<'b>(
-    replica: &Replica,
-    entries: &[Entry],
-    bytes: &'b mut Vec<u8>,
-) -> Result<Vec<RawRecord<'b>>, ResponseError> {
-    if entries.is_empty() {
-        return Ok(Vec::new());
-    }
-
-    let entries = &entries[..pull_message::read_records(replica, entries, bytes)?];
-    let mut rest = &bytes[..];
-    let decode = |entry: &Entry| {
-        let one = rest.split_off(..entry.size as usize).unwrap_or_default();
-        match message::decode(one, one.len()) {
-            Decoded::Record(record) => Ok((record, one)),
-            _ => Err(ResponseError::failed(format!("the record at {} is damaged", entry.physical))),
-        }
-    };
-    entries.iter().map(decode).collect()
+    failure.filter(|_| visitor.pass.response.messages == 0).map_or(Ok(None), Err)
 }

@@ -153,6 +153,11 @@ impl QueueState {
         active.map(|(offset, inflight)| (*offset, *inflight))
     }
 
+    /// Returns whether a message that [`QueueState::invisible`] has returned is still in that state.
+    pub fn is_unchanged(&self, offset: u64, inflight: &InFlight) -> bool {
+        self.unacked.get(&offset) == Some(inflight) && !self.requeued.contains(&offset)
+    }
+
     /// Returns whether a pop is a retry of the one whose batch is in flight.
     pub fn is_repeated_by(&self, params: &PopParams<'_>) -> bool {
         let is_same = params.attempt_id.is_some() && params.attempt_id == self.attempt_id.as_deref();

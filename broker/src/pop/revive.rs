@@ -2,6 +2,7 @@
 //! only then counts as done. One from an orderly pop, or one that cannot be copied, is redelivered from its original
 //! queue.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
@@ -11,16 +12,16 @@ use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{MAX_RETRY_TOPIC, RETRY_PREFIX, dlq_topic};
 use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
-use store::Batch;
+use store::{Batch, Queue};
 
-use super::pop_message::{entries_at, read};
 use super::queue_state::InFlight;
 use super::response::after_attempts;
 use super::state::PopState;
 use super::subscription::{Slot, Subscription};
-use super::{PopContext, archived, copied};
-use crate::archive::cold::{self, Miss};
-use crate::reads::cursor::count_fitting;
+use super::{PopContext, copied, is_serving};
+use crate::archive::cold;
+use crate::connection::error::Medium;
+use crate::reads::queue_reader::{QueueReader, RawRecord, Read, Room};
 use crate::schedule::retry;
 use crate::tables::catalog::Catalog;
 use crate::tables::topics::read_write_topic;
@@ -47,14 +48,37 @@ pub fn round(context: &PopContext<'_>, pop_state: &PopState, now_ms: i64) -> boo
     for subscription in pop_state.all() {
         let reviver = Reviver { context, pop_state, subscription: &subscription, now_ms };
         let mut moved = 0;
+        let mut on_disk = Vec::new();
         for slot in subscription.lock().slots.values_mut() {
             if checks_times {
                 slot.queue_state.correct_times(now_ms);
                 slot.due_ms = 0;
             }
-            moved += reviver.revive(slot);
-            has_more |= slot.due_ms <= now_ms;
+            let Some(due) = reviver.find_due(slot) else { continue };
+
+            let mut bytes = Vec::new();
+            match reviver.read(&due, false, &mut bytes) {
+                Some(Read::Pending(Medium::Disk)) => on_disk.push(due),
+                read => {
+                    moved += reviver.revive(slot, &due, read, &bytes);
+                    has_more |= slot.due_ms <= now_ms;
+                }
+            }
         }
+
+        // The lock is free during these reads, so that the group's pops and acknowledgements continue.
+        for due in on_disk {
+            let mut bytes = Vec::new();
+            let read = reviver.read(&due, true, &mut bytes);
+            if let Some(slot) = subscription.lock().slots.get_mut(&due.queue.id)
+                && Arc::ptr_eq(&slot.queue, &due.queue)
+                && is_serving(context)
+            {
+                moved += reviver.revive(slot, &due, read, &bytes);
+                has_more |= slot.due_ms <= now_ms;
+            }
+        }
+
         if moved > 0 {
             // Keeps short what the next master must search for copies.
             pop_state.save_early(context, &subscription);
@@ -107,14 +131,26 @@ struct Reviver<'a> {
     now_ms: i64,
 }
 
+/// The next messages to revive in a queue.
+struct Due {
+    queue: Arc<Queue>,
+    messages: Vec<(u64, InFlight)>,
+}
+
+impl Due {
+    fn offsets(&self) -> Vec<u64> {
+        self.messages.iter().map(|(offset, _)| *offset).collect()
+    }
+}
+
 impl Reviver<'_> {
-    /// Revives the messages of one queue, whose POP state is in `slot`. Returns how many were copied or requeued.
-    fn revive(&self, slot: &mut Slot) -> usize {
+    /// Returns `None` if it is too early to look at the queue.
+    fn find_due(&self, slot: &mut Slot) -> Option<Due> {
         let counters = &self.context.pop.counters;
         let now_ms = self.now_ms;
         let is_near_limit = slot.queue_state.in_flight() > self.context.config.pop.in_flight_per_queue / 2;
         if slot.due_ms > now_ms && !is_near_limit {
-            return 0;
+            return None;
         }
 
         let min = slot.queue.bounds().0;
@@ -134,31 +170,55 @@ impl Reviver<'_> {
         };
         let expired = slot.queue_state.invisible().filter(|(_, inflight)| inflight.until_ms <= now_ms);
         let postponed = slot.queue_state.invisible().filter(|(_, inflight)| is_postponed(inflight));
-        let mut due: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
+        let mut messages: Vec<(u64, InFlight)> = expired.chain(postponed).take(MAX_MESSAGES).collect();
 
-        let mut bytes = Vec::new();
-        if due.iter().any(|(offset, inflight)| *offset < min && !inflight.orderly) {
-            due.retain(|(offset, _)| *offset < min);
-            let offsets: Vec<u64> = due.iter().map(|(offset, _)| *offset).collect();
-            let read = archived::read_in_flight(self.context, slot, &offsets, min, MAX_BYTES, &mut bytes);
-            if bytes.is_empty() && read == Err(Miss::Pending) {
+        // One read covers either the archive or the disk.
+        if messages.iter().any(|(offset, _)| *offset < min) {
+            messages.retain(|(offset, _)| *offset < min);
+        }
+        Some(Due { queue: slot.queue.clone(), messages })
+    }
+
+    /// Reads the records that fit one batch. Returns `None` if no message can be copied. They then return to their queue,
+    /// where a pop reports any damage.
+    fn read(&self, due: &Due, wait: bool, bytes: &mut Vec<u8>) -> Option<Read> {
+        if due.queue.is_removed()
+            || self.context.store.is_full()
+            || due.messages.iter().all(|(_, inflight)| inflight.orderly)
+        {
+            return None;
+        }
+
+        let reader = QueueReader::new(self.context, &due.queue).waiting(wait);
+        reader.read_at(&due.offsets(), Room::of(MAX_BYTES), bytes).ok()
+    }
+
+    /// Revives the messages that have not changed since they were found. Returns how many were copied or requeued.
+    fn revive(&self, slot: &mut Slot, due: &Due, read: Option<Read>, bytes: &[u8]) -> usize {
+        let counters = &self.context.pop.counters;
+        let now_ms = self.now_ms;
+        let copied = match read {
+            Some(Read::Records(records)) if records.count > 0 => {
+                records.decode(bytes).ok().and_then(|records| self.copy(slot, due, &records))
+            }
+            // Without an archive, `find_due` counts the loss in the next round.
+            Some(Read::Moved(to)) if cold::covers(self.context, &due.queue.topic) => {
+                counters.dropped.fetch_add(slot.drop_expired(&due.offsets(), to), Relaxed);
+                return 0;
+            }
+            Some(_) => {
                 slot.due_ms = now_ms + 1;
                 return 0;
             }
-            // If none can be read, they return to their queue, where a pop reports the damage.
-            if !bytes.is_empty() || read.is_ok() {
-                let found: Vec<_> =
-                    cold::decode_all(&bytes).map(|(record, _)| record.queue_offset as u64).collect();
-                due.retain(|(offset, _)| found.contains(offset));
-            }
-        }
+            None => None,
+        };
 
-        let copied = self.copy(slot, &due, &bytes).unwrap_or_else(|| vec![false; due.len()]);
+        let copied = copied.unwrap_or_else(|| vec![false; due.messages.len()]);
         let mut moved = 0;
-        for ((offset, inflight), is_copied) in due.iter().zip(copied) {
+        for ((offset, inflight), is_copied) in due.messages.iter().zip(copied) {
             if is_copied {
                 slot.queue_state.complete(*offset);
-            } else if inflight.until_ms <= now_ms {
+            } else if inflight.until_ms <= now_ms && slot.queue_state.is_unchanged(*offset, inflight) {
                 slot.queue_state.requeue(*offset);
             } else {
                 continue;
@@ -173,34 +233,18 @@ impl Reviver<'_> {
         moved
     }
 
-    /// Appends copies of the messages that fit one batch and returns, for each, whether it was stored. `None` if none
-    /// can be copied. `archived` has their records if they are not on disk.
-    fn copy(&self, slot: &Slot, due: &[(u64, InFlight)], archived: &[u8]) -> Option<Vec<bool>> {
+    /// Appends copies of the records of the leading messages and returns, for each, whether it was stored. `None` if none
+    /// can be copied.
+    fn copy(&self, slot: &Slot, due: &Due, records: &[RawRecord<'_>]) -> Option<Vec<bool>> {
         let context = self.context;
-        if slot.queue.is_removed()
-            || context.store.is_full()
-            || due.iter().all(|(_, inflight)| inflight.orderly)
-        {
-            return None;
-        }
-
         let group = context.groups.get(&self.subscription.group)?;
-        let mut bytes = Vec::new();
         let mut batch = Batch::default();
         batch.set_role_generation(self.pop_state.generation);
 
-        let records = if archived.is_empty() {
-            let mut entries = entries_at(&slot.queue, due.iter().map(|(offset, _)| *offset)).ok()?;
-            entries.truncate(count_fitting(entries.iter().map(|entry| entry.size), 0, MAX_BYTES));
-            read(context, &entries, &mut bytes).ok()?
-        } else {
-            cold::decode_all(archived).collect()
-        };
-
-        let pushed = records
-            .iter()
-            .zip(due)
-            .map(|((record, _), (_, inflight))| self.push(&group, record, inflight, &mut batch));
+        let pushed = records.iter().zip(&due.messages).map(|((record, _), (offset, inflight))| {
+            let is_unchanged = slot.queue_state.is_unchanged(*offset, inflight);
+            is_unchanged.then(|| self.push(&group, record, inflight, &mut batch))?
+        });
         let numbers: Vec<Option<usize>> = pushed.collect();
 
         if !batch.is_empty() {

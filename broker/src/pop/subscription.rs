@@ -5,13 +5,14 @@
 //! changes an offset, the table wins and the POP state restarts from there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use protocol::bodies::subscriptions::StartTime;
 use protocol::codes::ResponseCode;
 use store::Queue;
+use tokio::sync::Semaphore;
 
 use super::checkpoint::{Change, Row};
 use super::queue_state::QueueState;
@@ -40,7 +41,7 @@ pub struct Subscription {
 pub struct State {
     /// Keyed by queue id.
     pub slots: BTreeMap<u32, Slot>,
-    /// Number of pops that returned messages. Determines the queue that the next pop starts at.
+    /// Number of pops that returned messages or went to the disk. Determines the queue that the next pop starts at.
     pub turn: usize,
     /// The user of the latest request. Background tasks count offsets and messages in flight against its shares.
     pub tenant: Option<Tenant>,
@@ -67,6 +68,12 @@ pub struct Slot {
     pub queue_state: QueueState,
     /// There is nothing to revive before this time.
     pub due_ms: i64,
+    /// Makes the pops that wait for the disk take turns. Otherwise all would read the same messages, and one would get them.
+    pub disk_readers: Arc<Semaphore>,
+    /// Alive while a pop reads the next messages without the subscription's lock.
+    pub disk_read: Weak<()>,
+    /// The attempt id of the last orderly pop that went to the disk. If its client repeats it, it must get the same queue.
+    pub disk_attempt_id: Option<String>,
     /// The value last written to or read from the offset table.
     published: Option<i64>,
     /// The next value for the table, and the physical offset that must be safe first.
@@ -76,7 +83,17 @@ pub struct Slot {
 
 impl Slot {
     pub fn new(queue: Arc<Queue>, queue_state: QueueState, published: Option<i64>) -> Slot {
-        Slot { queue, queue_state, due_ms: 0, published, pending: None, is_saved: false }
+        Slot {
+            queue,
+            queue_state,
+            due_ms: 0,
+            disk_readers: Arc::new(Semaphore::new(1)),
+            disk_attempt_id: None,
+            disk_read: Weak::new(),
+            published,
+            pending: None,
+            is_saved: false,
+        }
     }
 
     /// Moves past the messages below `min`, which retention has deleted, and counts them as lost to `group`. Returns how
@@ -89,6 +106,14 @@ impl Slot {
             deleted_unread::count(catalog, &loss);
         }
         in_flight
+    }
+
+    /// Counts the leading in-flight `offsets` as done. The archive has nothing from the first of them up to `to`. Returns
+    /// their number.
+    pub fn drop_expired(&mut self, offsets: &[u64], to: u64) -> u64 {
+        let expired = offsets.iter().take_while(|offset| (offsets[0]..to).contains(offset)).count();
+        offsets[..expired].iter().for_each(|offset| self.queue_state.complete(*offset));
+        expired as u64
     }
 }
 
@@ -263,6 +288,6 @@ pub fn start_at(catalog: &Catalog, queue: &Queue, offset: Option<i64>) -> u64 {
 /// otherwise the last.
 fn start_near_end(catalog: &Catalog, queue: &Queue) -> Result<u64, ResponseError> {
     let (min, max) = queue.bounds();
-    let is_in_memory = in_memory::has_first_message(catalog, queue).map_err(ResponseError::failed)?;
+    let is_in_memory = in_memory::has_first_message(catalog, queue, true)?;
     Ok(if min == 0 && is_in_memory { 0 } else { max.saturating_sub(1).max(min) })
 }

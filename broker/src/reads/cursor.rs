@@ -9,6 +9,8 @@ use protocol::message::{self, Decoded, Record};
 use store::{Entry, Queue, Store};
 use tokio::sync::Notify;
 
+use crate::clock::blocking;
+use crate::connection::error::{Medium, ResponseError};
 use crate::connection::wake::WakeHandle;
 use crate::replica::Replica;
 
@@ -121,6 +123,17 @@ pub fn first_entry(queue: &Queue, from: u64) -> io::Result<Option<Entry>> {
     let mut entries = Vec::with_capacity(1);
     queue.entries(from, 1, true, &mut entries)?;
     Ok(entries.pop())
+}
+
+/// Like [`first_entry`], for a request. Unless `wait` is set, the result is pending if the entry is not in memory.
+pub fn entry_from(queue: &Queue, from: u64, wait: bool) -> Result<Option<Entry>, ResponseError> {
+    let mut entries = Vec::with_capacity(1);
+    match queue.entries(from, 1, false, &mut entries) {
+        Ok(()) => Ok(entries.pop()),
+        Err(e) if e.kind() != io::ErrorKind::WouldBlock => Err(ResponseError::failed(e)),
+        Err(_) if wait => blocking(|| first_entry(queue, from)).map_err(ResponseError::failed),
+        Err(_) => Err(ResponseError::pending(Medium::Disk)),
+    }
 }
 
 /// Calls `each` for the records of a queue in a range of offsets, in order. May block on disk I/O.

@@ -1,7 +1,8 @@
 //! The size of the log's tail that is assumed to be in memory. Consumers that read older messages count as far behind
 //! (see "Reading from slaves" in docs/internals/protocol.md), and groups without a committed offset do not start there.
 
-use crate::reads::cursor::first_entry;
+use crate::connection::error::ResponseError;
+use crate::reads::cursor::entry_from;
 use crate::reads::memory;
 use crate::replica::Replica;
 
@@ -16,7 +17,7 @@ pub fn bytes(replica: &Replica) -> u64 {
 }
 
 /// Returns whether a queue is empty or its first message counts as being in memory.
-pub fn has_first_message(replica: &Replica, queue: &store::Queue) -> std::io::Result<bool> {
-    let first = crate::clock::blocking(|| first_entry(queue, 0))?;
+pub fn has_first_message(replica: &Replica, queue: &store::Queue, wait: bool) -> Result<bool, ResponseError> {
+    let first = entry_from(queue, 0, wait)?;
     Ok(first.is_none_or(|entry| replica.store.written().saturating_sub(entry.physical) <= bytes(replica)))
 }

@@ -32,6 +32,9 @@ pub struct Selector {
 }
 
 impl Selector {
+    /// Selects every message.
+    pub const ALL: Selector = Selector { tags: TagFilter::All, expression: None };
+
     /// Returns whether a record that has no index entry passes the filter.
     pub fn matches(&self, record: &Record<'_>) -> bool {
         let passes = |expression: &Arc<Expression>| expression.matches(record.properties);

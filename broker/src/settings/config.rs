@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::logs::LogFormat;
+use daemon::startup::cpus_up_to;
 use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
 use replication::MasterConfig;
@@ -45,6 +46,7 @@ config_struct! {
         pub pod_ip: Option<IpAddr> = key::podIP,
         pub pod_name: Option<String> = key::podName,
         pub register_period: Duration = key::registerNameServerPeriod,
+        pub worker_threads: usize = key::workerThreads.with_default(cpus_up_to(key::workerThreads.default)),
         pub secure_port: u16 = key::secureListenPort,
         /// `tls.*`: modes and certificates.
         pub tls: daemon::tls::Config = unprinted(daemon::tls::Config::read),
@@ -213,6 +215,11 @@ impl Config {
             config.unknown.retain(|unknown| unknown.key != COMMIT_LOG_KEY);
         }
         Ok(config)
+    }
+
+    /// Returns `workerThreads` without checking the other settings. An invalid value yields the default.
+    pub fn worker_threads_in(pairs: &[(String, String)]) -> usize {
+        Self::FIELDS.read(&mut Reader::new(pairs)).worker_threads
     }
 
     /// Returns the maximum size of a record in bytes.

@@ -76,7 +76,8 @@ impl Inner {
 
 /// Returns the table key for a group's offsets on a topic.
 pub fn key(topic: &str, group: &str) -> String {
-    format!("{topic}@{group}")
+    // Every pull and pop builds keys, and `format!` would reallocate.
+    [topic, "@", group].concat()
 }
 
 impl Offsets {

@@ -26,6 +26,7 @@ use crate::writes::copy::copy_to;
 pub fn resume(
     context: &TransactionContext<'_>,
     r: &ResumeCheckHalfMessage<'_>,
+    may_block: bool,
 ) -> Result<Option<AckCondition>, ResponseError> {
     let id = &*r.msg_id;
     let no_id = || {
@@ -34,7 +35,7 @@ pub fn resume(
     let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
 
     let missing = || by_offset::missing(physical as i64);
-    let bytes = by_offset::message(context, physical as i64)?;
+    let bytes = by_offset::message(context, physical as i64, may_block)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     throttle::charge_copy(bytes.len())?;
 

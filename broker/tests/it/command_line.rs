@@ -78,6 +78,30 @@ fn name_servers_come_from_the_flag_then_the_file_then_the_variable() {
 }
 
 #[test]
+fn worker_threads_come_from_the_setting_then_from_tokios_variable_then_from_the_cpus() {
+    let cpus = std::thread::available_parallelism().unwrap().get();
+    let tokio = ("TOKIO_WORKER_THREADS", "9");
+    for (file, variables, expected) in [
+        ("", &[][..], cpus.min(8)),
+        ("", &[tokio], 9),
+        ("workerThreads=10", &[tokio], 10),
+        ("", &[tokio, ("GANTRY_WORKER_THREADS", "11")], 11),
+    ] {
+        let home = Home::new(file);
+        let port = home.port() + 3;
+        let _broker = Process(home.command(variables, &[&format!("healthPort={port}")]).spawn().unwrap());
+
+        let threads: f64 = until("the broker exports its metrics", || {
+            let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
+            stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: broker\r\nConnection: close\r\n\r\n").ok()?;
+            let text = std::io::read_to_string(stream).ok()?;
+            text.lines().find_map(|line| line.strip_prefix("gantry_broker_worker_threads ")?.parse().ok())
+        });
+        assert_eq!(threads, expected as f64, "{file} {variables:?}");
+    }
+}
+
+#[test]
 fn a_host_name_is_registered_at_the_name_server_of_the_variable() {
     let name_server = TcpListener::bind("127.0.0.1:0").unwrap();
     name_server.set_nonblocking(true).unwrap();

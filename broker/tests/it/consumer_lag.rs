@@ -112,7 +112,7 @@ fn messages_of_a_dead_pop_consumer_count_in_flight_and_in_the_retry_topic() {
             topic_list: None,
             skip_timestamps: false,
         };
-        let queues = consume_stats(&fixture.broker, &request).unwrap().offset_table.into_values();
+        let queues = consume_stats(&fixture.broker, &request).unwrap().value.offset_table.into_values();
         Vec::from_iter(queues.map(|at| (at.broker_offset - at.consumer_offset, at.oldest_offset)))
     };
     let apache = |text: &str, is_retry: bool| {
@@ -168,7 +168,8 @@ fn progress_has_timestamps_unless_they_are_skipped() {
     for skip_timestamps in [true, false] {
         let request =
             GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None, skip_timestamps };
-        let (_, at) = consume_stats(&fixture.broker, &request).unwrap().offset_table.pop_first().unwrap();
+        let (_, at) =
+            consume_stats(&fixture.broker, &request).unwrap().value.offset_table.pop_first().unwrap();
         assert_eq!((at.consumer_offset, at.last_timestamp == 0), (1, skip_timestamps));
     }
 }

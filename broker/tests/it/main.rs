@@ -4,6 +4,7 @@
 mod admin;
 mod archive;
 mod archived_reads;
+mod cold_reads;
 mod command_line;
 mod consumer_lag;
 mod delayed;

@@ -47,6 +47,22 @@ async fn only_messages_with_the_wanted_tags_come_and_the_others_are_passed_over(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_pull_is_limited_only_by_bytes_by_default() {
+    const MAX_BYTES: usize = 256 << 10;
+
+    let (_dir, _broker, mut wire) = started(0).await;
+    for _ in 0..260 {
+        wire.put("T", &"x".repeat(1024), "").await;
+    }
+
+    let large = with(pull_fields("T", "0", "*", "0"), "maxMsgNums", "1024");
+    let response = wire.call(RequestCode::PULL_MESSAGE, &large, b"").await;
+    let messages = response.messages().len();
+    let record_bytes = response.body.len() / messages;
+    assert_eq!(messages, MAX_BYTES / record_bytes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn response_respects_the_requested_message_and_byte_limits() {
     let (_dir, _broker, mut wire) = started(5).await;
     let two = with(pull_fields("T", "0", "*", "0"), "maxMsgNums", "2");

@@ -197,3 +197,30 @@ async fn topic_change_applies_immediately_to_connections_that_sent_to_it() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metrics_show_the_times_of_the_tail_lock() {
+    let dir = tempfile::tempdir().unwrap();
+    let running = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
+    let metrics = daemon::metrics::Metrics::new();
+    broker::metrics::register(&metrics, &running.broker, &Default::default());
+
+    // The store times one append in 64.
+    let mut wire = running.connect().await;
+    for _ in 0..128 {
+        assert_eq!(wire.put("T", "x", "").await.code, ResponseCode::SUCCESS);
+    }
+
+    let text = metrics.encode();
+    let value = |name: &str| -> f64 {
+        let prefix = format!("gantry_broker_{name}_total ");
+        text.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).expect(name)
+    };
+    let times = running.broker.store.tail_lock_times();
+    assert!(!times.writing.is_zero() && times.writing < times.held);
+    assert_eq!(
+        ["tail_lock_wait_seconds", "tail_lock_held_seconds", "tail_lock_write_seconds"].map(value),
+        [times.waited, times.held, times.writing].map(|time| time.as_secs_f64())
+    );
+    assert_eq!(value("disk_waits"), 0.0);
+}

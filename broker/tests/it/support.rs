@@ -21,6 +21,7 @@ use protocol::message;
 use protocol::requests::Fields;
 use remoting::Limits;
 use store::Store;
+use store::disk::Disk;
 use store::disk::memory::MemoryDisk;
 use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -121,8 +122,12 @@ pub struct Unflushed {
 
 impl Unflushed {
     pub async fn start(dir: &Path, settings: &[(&str, &str)]) -> Unflushed {
+        Unflushed::start_on(Arc::new(MemoryDisk::new(1 << 30)), dir, settings).await
+    }
+
+    pub async fn start_on(disk: Arc<dyn Disk>, dir: &Path, settings: &[(&str, &str)]) -> Unflushed {
         let config = config(dir, &[&[("flushDiskType", "SYNC_FLUSH")], settings].concat());
-        let store = Store::open(config.store(), Arc::new(MemoryDisk::new(1 << 30))).unwrap();
+        let store = Store::open(config.store(), disk).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let broker = Arc::new(Broker::new(config, store.clone(), addr, broker::metrics::requests()).unwrap());

@@ -64,7 +64,8 @@ fn startup(role: Role, settings: &[(String, String)]) -> Startup {
     let given = |key| settings.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
     let format = LOG_FORMATS.iter().find(|(name, _)| Some(*name) == given("logFormat"));
     let worker_threads = match role {
-        Role::Broker => None,
+        // The other settings may be valid only together with the live file.
+        Role::Broker => Some(broker::Config::worker_threads_in(settings)),
         Role::Proxy => proxy::Config::from_properties(settings).ok().map(|config| config.worker_threads),
         Role::Gateway => gateway::Config::from_properties(settings).ok().map(|config| config.worker_threads),
         // These do little besides occasional disk I/O.

@@ -93,7 +93,7 @@ pub fn parse_quantity(text: &str) -> Option<ByteSize> {
 }
 
 /// Parses a Kubernetes resource quantity (`500m`, `2`, `4Gi`) into thousandths of a unit.
-pub(crate) fn parse_amount(text: &str) -> Option<u128> {
+pub fn parse_amount(text: &str) -> Option<u128> {
     match text.strip_suffix('m') {
         Some(thousandths) => {
             Some(u128::from(parse_quantity(thousandths).filter(|_| is_number(thousandths))?.0))

@@ -73,6 +73,12 @@ pub fn has_warm_up_peers(version: &str) -> bool {
     !is_later("0.2.0", version)
 }
 
+/// Returns whether the brokers of a version have the setting `workerThreads`. Early builds of 0.2.0 log a warning and
+/// ignore it.
+pub fn has_broker_worker_threads(version: &str) -> bool {
+    !is_later("0.2.0", version)
+}
+
 fn numbers(version: &str) -> Option<[u64; 3]> {
     let core = version.split(['-', '+']).next().unwrap_or_default();
     let mut parts = core.split('.').map(|part| part.parse::<u64>().ok());

@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -14,10 +14,12 @@ use protocol::header::FLAG_ACCEPTS_PARTS;
 use protocol::requests::NoFields;
 use rustix::net::sockopt::set_socket_linger;
 use tls::{Admission, Reason, Rejected, Socket};
+use tokio::runtime::Handle;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, warn};
 
 use crate::Shutdown;
+use crate::fairness::Fairness;
 use crate::holders::Caller;
 use crate::limits::Stats;
 use crate::mailbox::Mailbox;
@@ -26,21 +28,15 @@ use crate::parts::{self, Budget};
 use crate::read_buffer::ReadBuffer;
 use crate::server::{ConnectionGuard, Shared};
 use crate::slots::PeerClass;
+use crate::wake_chain;
 
 /// How long a connection waits for pending responses during shutdown.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an active connection is still read during shutdown; see [`Session::follows_go_away`] and
 /// [`Session::repeats_polls`].
 const GO_AWAY: Duration = Duration::from_millis(500);
-/// Number of successful reads after which a connection yields to other tasks.
-const READS_BEFORE_YIELD: u32 = 64;
-/// A read that leaves data in the socket counts as this many.
-const FULL_READ: u32 = 8;
-/// Number of response bytes after which a connection writes and yields. Otherwise a consumer with a backlog would
-/// occupy its thread for milliseconds and delay the sends on that thread.
-const BYTES_BEFORE_YIELD: usize = 64 * 1024;
-/// Maximum capacity of the write buffer that an idle connection retains.
-const MAX_IDLE_WRITE_BUFFER: usize = 16 * 1024;
+/// Number of response bytes at which a connection writes before it handles more frames.
+const BYTES_BEFORE_WRITE: usize = 64 * 1024;
 
 /// The other end of a connection.
 #[derive(Clone)]
@@ -73,7 +69,7 @@ impl Peer {
 }
 
 /// The server's logic for one connection. Runs only on the connection's task. Methods append whole frames to `out`,
-/// which is written once after all frames of a read.
+/// which is written once after all frames of a read. They may block only through [`wake_chain::blocking`].
 pub trait Session: Send {
     /// Classifies the peer as a client or as a member (a server of this cluster). Called before [`Session::on_frame`]
     /// until the connection has a slot.
@@ -230,7 +226,7 @@ pub(crate) async fn run(
         mailbox: peer.mailbox.clone(),
         input: ReadBuffer::new(shared.clone(), peer.mailbox.clone()),
         out: Vec::new(),
-        written_since_yield: 0,
+        fairness: Fairness::new(Handle::current().metrics().num_workers()),
         shared,
         shutdown,
         stopping: None,
@@ -270,9 +266,9 @@ struct Connection {
     stream: Socket,
     mailbox: Arc<Mailbox>,
     input: ReadBuffer,
+    /// Borrowed from the pool for one event. Other connections use it next, so it goes back empty.
     out: Vec<u8>,
-    /// Bytes written since the connection last yielded after a write.
-    written_since_yield: usize,
+    fairness: Fairness,
     shared: Arc<Shared>,
     shutdown: Shutdown,
     /// During shutdown: the deadline at which the connection closes, even with pending responses.
@@ -301,28 +297,23 @@ impl Connection {
         );
         tokio::pin!(timer);
         let mut stop_notified = false;
-        let mut reads = 0;
         loop {
+            let event = self.next_event(&mut session.0, timer.as_mut()).await?;
+            // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
+            let must_stop =
+                self.fairness.yield_if_due().await && self.stopping.is_none() && *self.shutdown.borrow();
+            let event = if must_stop { Event::Stop } else { event };
+
+            self.out = self.shared.write_buffers.take();
             // If set, the loop reads again before it goes idle.
             let mut may_have_input = false;
-            match self.next_event(&mut session.0, timer.as_mut()).await? {
+            match event {
                 Event::Readable => {
                     if let Some(is_drained) = self.input.read(&mut self.stream)? {
                         last_activity = Instant::now();
+                        self.fairness.on_read(is_drained);
                         self.handle_frames(session, last_activity, false).await?;
                         may_have_input = !is_drained;
-                        // A drained read counts too: if more data has already arrived, the task does not wait.
-                        reads += if is_drained { 1 } else { FULL_READ };
-                    } else {
-                        reads = 0;
-                    }
-                    // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
-                    if reads >= READS_BEFORE_YIELD {
-                        reads = 0;
-                        tokio::task::yield_now().await;
-                        if *self.shutdown.borrow() {
-                            self.begin_stop();
-                        }
                     }
                 }
                 Event::Resume => {
@@ -353,19 +344,16 @@ impl Connection {
             }
             self.handle_mailbox(&mut session.0).await?;
             while session.0.on_progress(&mut self.out) {
-                self.write().await?;
+                self.write_before_more().await?;
             }
             if !self.out.is_empty() {
                 self.write().await?;
                 last_activity = Instant::now();
             }
+            self.shared.write_buffers.put(std::mem::take(&mut self.out));
             if !may_have_input {
                 // After the write: this can close the connection, and sends that are stored must get their responses.
                 self.input.shrink()?;
-            }
-            if !may_have_input && self.out.capacity() > MAX_IDLE_WRITE_BUFFER {
-                // Retain some capacity: an empty buffer would be reallocated at every doubling during the next batch.
-                self.out = Vec::with_capacity(MAX_IDLE_WRITE_BUFFER);
             }
             if self.mailbox.is_closing() {
                 return Err(CloseReason::Requested);
@@ -395,15 +383,19 @@ impl Connection {
             // A throttled connection pauses for seconds, so its frames must count against the budget.
             self.input.shrink()?;
         }
-        Ok(tokio::select! {
-            biased;
-            // Fails immediately, and every time, after the runtime has shut down.
-            ready = self.stream.readable(), if may_read => ready.map(|()| Event::Readable)?,
-            _ = self.mailbox.filled() => Event::Other,
-            _ = session.progress() => Event::Other,
-            _ = timer => Event::Timer,
-            _ = self.shutdown.wait_for(|stop| *stop), if !stopping => Event::Stop,
-        })
+
+        let event = pin!(async {
+            Ok(tokio::select! {
+                biased;
+                // Fails immediately, and every time, after the runtime has shut down.
+                ready = self.stream.readable(), if may_read => ready.map(|()| Event::Readable)?,
+                _ = self.mailbox.filled() => Event::Other,
+                _ = session.progress() => Event::Other,
+                _ = timer => Event::Timer,
+                _ = self.shutdown.wait_for(|stop| *stop), if !stopping => Event::Stop,
+            })
+        });
+        self.fairness.wait(event).await
     }
 
     /// Handles the frames that were held back, if any.
@@ -418,7 +410,7 @@ impl Connection {
         read_at: Instant,
         were_held: bool,
     ) -> Result<(), CloseReason> {
-        let limit = self.shared.limits.max_unanswered_bytes.min(BYTES_BEFORE_YIELD);
+        let limit = self.shared.limits.max_unanswered_bytes.min(BYTES_BEFORE_WRITE);
         loop {
             if were_held {
                 session.0.on_resume(read_at.into_std());
@@ -458,7 +450,7 @@ impl Connection {
                 return Ok(());
             }
             // The responses so far are large: write them before handling more frames.
-            self.write().await?;
+            self.write_before_more().await?;
         }
     }
 
@@ -476,7 +468,7 @@ impl Connection {
         for token in tokens {
             session.on_token(token, &mut self.out);
             if self.out.len() >= self.shared.limits.max_unanswered_bytes {
-                self.write().await?;
+                self.write_before_more().await?;
             }
         }
         Ok(())
@@ -501,6 +493,14 @@ impl Connection {
         Ok(())
     }
 
+    /// Writes large responses while more are ready to be built.
+    async fn write_before_more(&mut self) -> Result<(), CloseReason> {
+        wake_chain::release();
+        self.write().await?;
+        self.fairness.yield_within_event().await;
+        Ok(())
+    }
+
     async fn write(&mut self) -> Result<(), CloseReason> {
         let split = parts::may_be_oversized(&self.out).then(|| self.fit_frames());
         let mut at = 0;
@@ -511,6 +511,7 @@ impl Connection {
                 Ok(n) => at += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
                     if reserved.is_none() {
+                        self.return_spare_capacity();
                         let bytes =
                             self.out.len().saturating_sub(split.as_ref().map_or(0, |split| split.bytes))
                                 + self.input.unreserved_bytes();
@@ -533,12 +534,18 @@ impl Connection {
         if split.is_some() {
             self.out = Vec::new();
         }
-        self.written_since_yield += at;
-        if self.written_since_yield >= BYTES_BEFORE_YIELD {
-            self.written_since_yield = 0;
-            tokio::task::yield_now().await;
-        }
+        self.fairness.on_written(at);
         Ok(())
+    }
+
+    /// Keeps a slow reader from holding a large pooled buffer, of which the memory budget covers only the content.
+    #[cold]
+    fn return_spare_capacity(&mut self) {
+        if self.out.len() < self.out.capacity() / 2 {
+            let content = self.out.clone();
+            self.out.clear();
+            self.shared.write_buffers.put(std::mem::replace(&mut self.out, content));
+        }
     }
 
     /// Splits or rejects frames that are too large for the peer.

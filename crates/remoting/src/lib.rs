@@ -6,7 +6,8 @@
 //! - [`mailbox`]: lets other tasks send frames on a connection or wake its suspended requests
 //! - [`client`]: sends requests and matches responses by opaque id
 //! - [`resolver`]: the last known addresses of host names, so that no connection waits for DNS
-//! - `read_buffer`: the input of a server connection
+//! - `read_buffer`: the input of a server connection; `buffer_pool`: the buffers that connections borrow
+//! - `fairness`: when a busy connection yields; [`wake_chain`]: keeps small requests from waking more workers
 //! - `incoming`: a client's in-place decoding of responses and of server-to-client requests
 //! - `parts`: chunking of responses that are larger than a frame
 //! - `slots`: connection admission by the [`PeerClass`] of the peer, when there are too many connections
@@ -20,10 +21,12 @@
 //! - `clock`: [`now_ms`], for the timestamps in requests
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod buffer_pool;
 pub mod client;
 mod clock;
 pub mod connection;
 pub mod containment;
+mod fairness;
 pub mod handler;
 mod handshake;
 pub mod holders;
@@ -41,6 +44,7 @@ pub mod resolver;
 pub mod server;
 pub mod shares;
 mod slots;
+pub mod wake_chain;
 
 pub use client::{CallError, Client, ClientOptions};
 pub use clock::now_ms;

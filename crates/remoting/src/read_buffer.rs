@@ -73,7 +73,8 @@ impl ReadBuffer {
     fn grow(&mut self) -> Result<(), CloseReason> {
         let min_len = self.shared.limits.read_buffer;
         if self.buffer.len() < min_len {
-            let mut buffer = self.shared.pool.take(min_len);
+            let mut buffer = self.shared.read_buffers.take();
+            buffer.resize(min_len, 0);
             buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
             self.replace(buffer);
             return Ok(());
@@ -109,7 +110,7 @@ impl ReadBuffer {
 
     fn replace(&mut self, buffer: Vec<u8>) {
         let old = std::mem::replace(&mut self.buffer, buffer);
-        self.shared.pool.put(old, self.shared.limits.read_buffer);
+        self.shared.read_buffers.put(old);
         self.reserved = None;
     }
 
@@ -163,28 +164,5 @@ impl ReadBuffer {
 impl Drop for ReadBuffer {
     fn drop(&mut self) {
         self.replace(Vec::new());
-    }
-}
-
-/// A pool of idle read buffers.
-#[derive(Default)]
-pub(crate) struct BufferPool(parking_lot::Mutex<Vec<Vec<u8>>>);
-
-/// Maximum number of buffers in the pool.
-const MAX_POOLED: usize = 64;
-
-impl BufferPool {
-    fn take(&self, size: usize) -> Vec<u8> {
-        self.0.lock().pop().unwrap_or_else(|| vec![0; size])
-    }
-
-    fn put(&self, buffer: Vec<u8>, size: usize) {
-        if buffer.len() != size {
-            return;
-        }
-        let mut pool = self.0.lock();
-        if pool.len() < MAX_POOLED {
-            pool.push(buffer);
-        }
     }
 }

@@ -15,6 +15,7 @@ use tokio::time::MissedTickBehavior;
 use tracing::{debug, info, warn};
 
 use crate::Shutdown;
+use crate::buffer_pool::BufferPool;
 use crate::connection::{self, Peer, Session};
 use crate::containment::contain;
 use crate::handshake;
@@ -23,8 +24,8 @@ use crate::limits::{FIRST_REQUEST_TIMEOUT, Limits, Stats};
 use crate::log_limit::LogRateLimiter;
 use crate::mailbox::Mailbox;
 use crate::open_files::{CHECK_INTERVAL, OpenFiles};
-use crate::read_buffer::BufferPool;
 use crate::slots::{Capacity, PeerClass};
+use crate::wake_chain::chained;
 
 /// How long the listener pauses after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -50,7 +51,8 @@ pub trait Service: Send + Sync + 'static {
 pub(crate) struct Shared {
     pub limits: Limits,
     pub stats: Arc<Stats>,
-    pub pool: BufferPool,
+    pub read_buffers: BufferPool,
+    pub write_buffers: BufferPool,
     /// Rate limiter for logging PROXY headers from untrusted addresses.
     pub untrusted_proxy_log: Mutex<LogRateLimiter>,
     pub acceptor: Acceptor,
@@ -131,9 +133,10 @@ pub async fn serve_tls(
         files.log_if_too_low(&limits);
     }
     let shared = Arc::new(Shared {
+        read_buffers: BufferPool::for_reads(limits.read_buffer),
+        write_buffers: BufferPool::for_writes(),
         limits,
         stats,
-        pool: BufferPool::default(),
         untrusted_proxy_log: Mutex::default(),
         acceptor,
         tls_rejection_log: Mutex::default(),
@@ -244,7 +247,7 @@ impl<S: Service> AcceptLoop<S> {
         let mut peer = Peer::new(id, canonical(addr), canonical(local), handle.mailbox.clone());
         let (service, shared, mut shutdown) =
             (self.service.clone(), self.shared.clone(), self.shutdown.clone());
-        let task = self.connections.spawn(contain(async move {
+        let task = self.connections.spawn(chained(contain(async move {
             let socket = match Box::pin(handshake::open(socket, &mut peer, &shared, &mut shutdown)).await {
                 Ok(socket) => socket,
                 Err(ended) => return ended.record(&peer, &shared.stats),
@@ -252,7 +255,7 @@ impl<S: Service> AcceptLoop<S> {
             let _ = open.handle.kind.set(socket.kind());
             open.set_caller(Caller::Address(peer.source(&shared.limits.proxy_protocol_from)));
             connection::run(socket, &peer, service.accept(&peer), open, shared, shutdown).await;
-        }));
+        })));
         self.handles.insert(task.id(), handle);
     }
 

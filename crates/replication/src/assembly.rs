@@ -1,11 +1,16 @@
 //! Reassembles whole records from the master's frames, which may be split at any byte. Does no I/O.
 
+use std::ops::Range;
+
 use store::{AppendLogError, InvalidRecord, whole_records};
 
 use crate::slave::FollowError;
 use crate::wire::{self, CONFIRMED_LEN, Decoded, FrameHeader, HEADER_LEN};
 
-/// Buffer between the socket and the log. Holds at most one record plus one read.
+/// Maximum size of a read: a frame of the default `haTransferBatchSize`, with its header.
+const READ_BYTES: usize = 256 * 1024 + HEADER_LEN + CONFIRMED_LEN;
+
+/// The only buffer between the socket and the log. Holds at most one record plus one read.
 #[derive(Default)]
 pub(crate) struct Assembler {
     /// Partially received frame header.
@@ -16,9 +21,10 @@ pub(crate) struct Assembler {
     next: u64,
     /// Whether the first frame may start at any offset.
     accepts_any_offset: bool,
-    /// Received bytes that are not appended yet. They end at `next`.
-    bytes: Vec<u8>,
-    /// Length that `bytes` must reach to hold a whole record.
+    buffer: Vec<u8>,
+    /// The part of `buffer` with log bytes that are not appended yet. They end at `next`.
+    pending: Range<usize>,
+    /// Length that `pending` must reach to hold a whole record.
     min_len: usize,
     max_record: usize,
     master_end: u64,
@@ -33,31 +39,66 @@ impl Assembler {
         Assembler { next, accepts_any_offset, max_record, ..Assembler::default() }
     }
 
-    /// Consumes bytes read from the socket.
+    /// Returns the buffer for the next read from the socket.
+    pub fn space(&mut self) -> &mut [u8] {
+        self.move_pending(0);
+
+        let end = self.pending.end + READ_BYTES;
+        if self.buffer.len() < end {
+            self.buffer.resize(end, 0);
+        }
+        &mut self.buffer[self.pending.end..end]
+    }
+
+    /// Consumes the `len` bytes that were read into [`Assembler::space`].
     ///
     /// # Errors
     /// `Malformed` or `Misplaced`. The caller must close the connection.
-    pub fn on_read(&mut self, mut read: &[u8]) -> Result<(), FollowError> {
+    pub fn on_read(&mut self, len: usize) -> Result<(), FollowError> {
         let head_len = HEADER_LEN + self.confirmed.map_or(0, |_| CONFIRMED_LEN);
-        while !read.is_empty() {
-            if self.body_left == 0 {
-                let (part, rest) = read.split_at(read.len().min(head_len - self.head.len()));
-                self.head.extend_from_slice(part);
-                read = rest;
+        let mut at = self.pending.end;
+        let end = at + len;
+
+        while at < end {
+            let is_head = self.body_left == 0;
+            let wanted = if is_head { head_len - self.head.len() } else { self.body_left };
+            let part = at..end.min(at + wanted);
+            at = part.end;
+
+            if is_head {
+                self.head.extend_from_slice(&self.buffer[part]);
                 match wire::decode_header(&self.head) {
                     Decoded::Value(head) if self.head.len() == head_len => self.on_head(head)?,
                     Decoded::Value(_) | Decoded::NeedMore => {}
                     Decoded::Malformed(why) => return Err(why.into()),
                 }
             } else {
-                let (part, rest) = read.split_at(read.len().min(self.body_left));
-                self.bytes.extend_from_slice(part);
-                self.body_left -= part.len();
-                self.next += part.len() as u64;
-                read = rest;
+                self.on_body(part);
             }
         }
         Ok(())
+    }
+
+    /// Joins a part of a body to the pending bytes. If headers lie between them, the shorter side moves, which costs
+    /// less than a second write to the log.
+    fn on_body(&mut self, part: Range<usize>) {
+        let len = part.len();
+        if self.pending.len() <= len {
+            self.move_pending(part.start - self.pending.len());
+        } else if self.pending.end < part.start {
+            self.buffer.copy_within(part, self.pending.end);
+        }
+
+        self.pending.end += len;
+        self.body_left -= len;
+        self.next += len as u64;
+    }
+
+    fn move_pending(&mut self, start: usize) {
+        if start != self.pending.start {
+            self.buffer.copy_within(self.pending.clone(), start);
+            self.pending = start..start + self.pending.len();
+        }
     }
 
     fn on_head(&mut self, head: FrameHeader) -> Result<(), FollowError> {
@@ -83,23 +124,23 @@ impl Assembler {
     /// # Errors
     /// `Append` if the bytes are not a record, or the record is too large.
     pub fn peek_records(&mut self) -> Result<Option<(u64, &[u8])>, FollowError> {
-        if self.bytes.len() < self.min_len.max(1) {
+        let bytes = &self.buffer[self.pending.clone()];
+        if bytes.len() < self.min_len.max(1) {
             return Ok(None);
         }
 
-        let at = self.next - self.bytes.len() as u64;
-        let whole =
-            whole_records(&self.bytes, self.max_record).map_err(|InvalidRecord { at: inside, why }| {
-                AppendLogError::Malformed { at: at + inside as u64, why }
-            })?;
+        let at = self.next - bytes.len() as u64;
+        let whole = whole_records(bytes, self.max_record).map_err(|InvalidRecord { at: inside, why }| {
+            AppendLogError::Malformed { at: at + inside as u64, why }
+        })?;
         self.min_len = whole.next.unwrap_or(0);
-        Ok((whole.len > 0).then(|| (at, &self.bytes[..whole.len])))
+        Ok((whole.len > 0).then(|| (at, &bytes[..whole.len])))
     }
 
     /// Discards the buffered bytes before the physical offset `end`.
     pub fn on_appended(&mut self, end: u64) {
         let left = (self.next - end) as usize;
-        self.bytes.drain(..self.bytes.len() - left);
+        self.pending.start = self.pending.end - left;
     }
 
     /// Returns the highest end of the master's log seen in a frame; 0 before the first frame.
@@ -134,12 +175,19 @@ mod tests {
         frame
     }
 
+    impl Assembler {
+        fn receive(&mut self, read: &[u8]) -> Result<(), FollowError> {
+            self.space()[..read.len()].copy_from_slice(read);
+            self.on_read(read.len())
+        }
+    }
+
     /// Feeds `stream` in chunks of `piece` bytes. Returns the assembled log and the peak buffer size.
     fn feed(assembler: &mut Assembler, stream: &[u8], piece: usize) -> Result<(Vec<u8>, usize), FollowError> {
         let (mut log, mut held) = (Vec::new(), 0);
         for read in stream.chunks(piece) {
-            assembler.on_read(read)?;
-            held = held.max(assembler.bytes.len());
+            assembler.receive(read)?;
+            held = held.max(assembler.pending.len());
             if let Some((at, bytes)) = assembler.peek_records()? {
                 log.extend_from_slice(bytes);
                 let end = at + bytes.len() as u64;
@@ -167,9 +215,38 @@ mod tests {
                 assert_eq!(got, log, "frames of {frame_size}, reads of {piece}");
                 assert!(held <= 3091 + 2 + piece, "one record and one read, not {held} bytes");
                 assert_eq!(assembler.master_end(), 1000 + log.len() as u64);
-                assert_eq!(assembler.bytes.len(), 0);
+                assert_eq!(assembler.pending.len(), 0);
             }
         }
+    }
+
+    #[test]
+    fn frame_is_appended_from_where_it_was_read() {
+        let log = log(0, &[10, 2000, 2000]);
+        for received_before in [0, 50] {
+            let (first, second) = log.split_at(received_before);
+            let mut assembler = Assembler::new(0, false, MAX);
+            assembler.receive(&frame(0, first)).unwrap();
+
+            let body = assembler.space()[HEADER_LEN..].as_ptr();
+            assembler.receive(&frame(first.len() as u64, second)).unwrap();
+
+            let (_, records) = assembler.peek_records().unwrap().unwrap();
+            assert_eq!((records, records[first.len()..].as_ptr()), (&log[..], body));
+        }
+    }
+
+    #[test]
+    fn buffer_holds_one_large_record_and_one_read() {
+        const LARGE: usize = 3 * READ_BYTES;
+
+        let log = log(0, &[LARGE, 5, LARGE, LARGE]);
+        let frames = (0..).step_by(100_000).zip(log.chunks(100_000)).map(|(at, body)| frame(at, body));
+        let mut assembler = Assembler::new(0, false, 2 * LARGE);
+
+        let (got, _) = feed(&mut assembler, &Vec::from_iter(frames).concat(), READ_BYTES).unwrap();
+        assert!(got == log);
+        assert!(assembler.buffer.len() < LARGE + 100 + READ_BYTES);
     }
 
     #[test]
@@ -190,10 +267,10 @@ mod tests {
         let mut assembler = Assembler::new(0, true, MAX);
         feed(&mut assembler, &frame(5000, &[]), 1000).unwrap();
         assert_eq!((assembler.master_end(), assembler.next), (5000, 0), "a heartbeat does not set the start");
-        assembler.on_read(&frame(5000, &log)).unwrap();
+        assembler.receive(&frame(5000, &log)).unwrap();
         assert_eq!(assembler.peek_records().unwrap(), Some((5000, &log[..])));
         assembler.on_appended(5000 + log.len() as u64);
-        let error = assembler.on_read(&frame(5000, &log)).unwrap_err();
+        let error = assembler.receive(&frame(5000, &log)).unwrap_err();
         assert!(matches!(error, FollowError::Misplaced { frame: 5000, .. }), "{error}");
     }
 
@@ -202,7 +279,7 @@ mod tests {
         let log = log(1000, &[10, 20]);
         for (offset, size) in [(999, 0), (1001, 0), (0, 5), (1001, 5), (2000, 50)] {
             let mut assembler = Assembler::new(1000, false, MAX);
-            match assembler.on_read(&frame(offset, &log[..size])).unwrap_err() {
+            match assembler.receive(&frame(offset, &log[..size])).unwrap_err() {
                 FollowError::Misplaced { frame, size: s, end: 1000 } => {
                     assert_eq!((frame, s), (offset, size))
                 }
@@ -211,8 +288,8 @@ mod tests {
         }
         // After an incomplete record, the next frame must carry its remainder.
         let mut assembler = Assembler::new(1000, false, MAX);
-        assembler.on_read(&frame(1000, &log[..50])).unwrap();
-        let error = assembler.on_read(&frame(1000, &log)).unwrap_err();
+        assembler.receive(&frame(1000, &log[..50])).unwrap();
+        let error = assembler.receive(&frame(1000, &log)).unwrap_err();
         assert!(matches!(error, FollowError::Misplaced { frame: 1000, end: 1050, .. }), "{error}");
     }
 
@@ -230,7 +307,7 @@ mod tests {
                 other => panic!("{other}"),
             }
         }
-        let error = Assembler::new(0, false, MAX).on_read(b"HTTP/1.1 400 Bad Request\r\n").unwrap_err();
+        let error = Assembler::new(0, false, MAX).receive(b"HTTP/1.1 400 Bad Request\r\n").unwrap_err();
         assert!(matches!(error, FollowError::Malformed(_)), "{error}");
     }
 }

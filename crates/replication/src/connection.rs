@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
+use remoting::wake_chain;
 use store::ReadError;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
@@ -21,6 +22,8 @@ use crate::wire::{self, Decoded, HELLO_LEN, Hello};
 
 /// Size of the read buffer for reports.
 const READ_BUFFER_BYTES: usize = 1024;
+/// Sending more than this takes longer than waking a worker, so other connections do not wait for it.
+const MAX_CHAINED_BYTES: u64 = 32 * 1024;
 
 /// Why the connection to a slave ended.
 #[derive(Debug, thiserror::Error)]
@@ -276,12 +279,14 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             return Ok(());
         }
 
+        if written.saturating_sub(next) > MAX_CHAINED_BYTES {
+            wake_chain::release();
+        }
+
         let max = self.master.config.max_transfer_bytes;
         let read = self.out.fill(next, |out| match store.read_log(next, max, false, out) {
             // Do not block the other tasks of this worker thread on disk I/O.
-            Err(ReadError::WouldBlock) => {
-                tokio::task::block_in_place(|| store.read_log(next, max, true, out))
-            }
+            Err(ReadError::WouldBlock) => wake_chain::blocking(|| store.read_log(next, max, true, out)),
             read => read,
         });
         let read = read.map_err(|e| match e {

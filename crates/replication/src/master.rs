@@ -160,14 +160,16 @@ impl Master {
             match accepted {
                 Ok((stream, addr)) if self.slots.available_permits() > 0 => {
                     let addr = remoting::canonical(addr);
-                    connections.spawn(remoting::containment::contain(self.clone().send_to(
+                    let connection = self.clone().send_to(
                         stream,
                         pending.admit(addr.ip()).await,
                         acceptor.clone(),
                         authorize.clone(),
                         addr,
                         stop.clone(),
-                    )));
+                    );
+                    connections
+                        .spawn(remoting::wake_chain::chained(remoting::containment::contain(connection)));
                 }
                 Ok((_, addr)) => self.log_limit_reached(addr),
                 Err(e) => {

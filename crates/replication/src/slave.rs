@@ -144,9 +144,6 @@ pub async fn follow(
     Connection::new(reader, writer, log, config, progress).drive(stop).await
 }
 
-/// Size of the read buffer.
-const READ_BUFFER_BYTES: usize = 256 * 1024;
-
 enum Event {
     Read(io::Result<usize>),
     Written(io::Result<usize>),
@@ -164,7 +161,6 @@ struct Connection<'a, R, W, L> {
     flushed: watch::Receiver<u64>,
     /// The entire log was requested, and no record has arrived yet.
     needs_full_sync: bool,
-    read: Vec<u8>,
     assembler: Assembler,
     reports: Reports,
     last_contact: Instant,
@@ -197,7 +193,6 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             progress,
             flushed: log.flushed(),
             needs_full_sync,
-            read: vec![0; READ_BUFFER_BYTES],
             assembler: Assembler::new(log.end(), needs_full_sync, config.max_record_bytes),
             reports: Reports::new(),
             last_contact: now(),
@@ -249,7 +244,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             biased;
             _ = stop.wait_for(|stop| *stop) => Event::Stop,
             written = self.writer.write(reports), if !reports.is_empty() => Event::Written(written),
-            read = self.reader.read(&mut self.read) => Event::Read(read),
+            read = self.reader.read(self.assembler.space()) => Event::Read(read),
             Ok(()) = self.flushed.changed(), if flushed_acks => Event::Flushed,
             () = timer => Event::Timer,
         }
@@ -261,7 +256,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             return Err(FollowError::Closed { end: self.log.end() });
         }
 
-        self.assembler.on_read(&self.read[..n])?;
+        self.assembler.on_read(n)?;
         if let Some((at, bytes)) = self.assembler.peek_records()? {
             if std::mem::take(&mut self.needs_full_sync) && at != self.log.end() {
                 let operation = "move the log's start to the master's";

@@ -9,6 +9,7 @@ use rustls::server::{Accepted, AcceptedAlert};
 use rustls::{Connection, ServerConfig};
 use tokio::net::TcpStream;
 
+use crate::socket::try_drain;
 use crate::{ClientTls, Kind};
 
 /// The maximum number of bytes that one system call reads or writes.
@@ -128,18 +129,23 @@ impl Session {
     }
 
     /// Reads and decrypts without blocking. An EOF without `close_notify` counts as a normal EOF, because all protocols
-    /// in use have their own length framing.
+    /// in use have their own length framing. Also returns whether no input is left, in the socket or in this session.
     #[inline(never)]
-    pub fn try_read(&mut self, tcp: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+    pub fn try_drain(&mut self, tcp: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, bool)> {
         if self.has_input() {
             let unread = std::mem::take(&mut self.unread);
-            return self.decrypt(&unread, buffer);
+            return Ok((self.decrypt(&unread, buffer)?, false));
         }
+
         CIPHERTEXT.with_borrow_mut(|ciphertext| {
-            match tcp.try_read(&mut ciphertext[..buffer.len().clamp(MIN_READ_BYTES, MAX_IO_BYTES)])? {
-                0 => Ok(0),
-                bytes => self.decrypt(&ciphertext[..bytes], buffer),
+            let wanted = buffer.len().clamp(MIN_READ_BYTES, MAX_IO_BYTES);
+            let (read, is_drained) = try_drain(tcp, &mut ciphertext[..wanted])?;
+            if read == 0 {
+                return Ok((0, false));
             }
+
+            let decrypted = self.decrypt(&ciphertext[..read], buffer)?;
+            Ok((decrypted, is_drained && !self.has_input()))
         })
     }
 

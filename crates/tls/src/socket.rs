@@ -63,7 +63,7 @@ impl Socket {
     pub fn try_read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.session {
             None => self.tcp.try_read(buffer),
-            Some(session) => session.try_read(&self.tcp, buffer),
+            Some(session) => session.try_drain(&self.tcp, buffer).map(|(read, _)| read),
         }
     }
 
@@ -71,19 +71,10 @@ impl Socket {
     /// not readable until more data arrives, which saves the system call that would find it empty.
     #[inline]
     pub fn try_drain(&mut self, buffer: &mut [u8]) -> io::Result<(usize, bool)> {
-        if self.session.is_some() {
-            return self.try_read(buffer).map(|read| (read, false));
+        match &mut self.session {
+            None => try_drain(&self.tcp, buffer),
+            Some(session) => session.try_drain(&self.tcp, buffer),
         }
-        let mut short_read = None;
-        // `WouldBlock` clears the readiness, unless data has arrived since before the read.
-        let read = self.tcp.try_io(Interest::READABLE, || match self.tcp.try_read(buffer)? {
-            read @ 1.. if read < buffer.len() => {
-                short_read = Some(read);
-                Err(ErrorKind::WouldBlock.into())
-            }
-            read => Ok(read),
-        });
-        short_read.map_or_else(|| read.map(|read| (read, false)), |read| Ok((read, true)))
     }
 
     /// Resolves when [`Socket::try_write`] may accept data. Cancel safe.
@@ -120,6 +111,21 @@ impl Drop for Socket {
             open.fetch_sub(1, Relaxed);
         }
     }
+}
+
+/// Does what [`Socket::try_drain`] describes, below any encryption.
+#[inline]
+pub(crate) fn try_drain(tcp: &TcpStream, buffer: &mut [u8]) -> io::Result<(usize, bool)> {
+    let mut short_read = None;
+    // `WouldBlock` clears the readiness, unless data has arrived since before the read.
+    let read = tcp.try_io(Interest::READABLE, || match tcp.try_read(buffer)? {
+        read @ 1.. if read < buffer.len() => {
+            short_read = Some(read);
+            Err(ErrorKind::WouldBlock.into())
+        }
+        read => Ok(read),
+    });
+    short_read.map_or_else(|| read.map(|read| (read, false)), |read| Ok((read, true)))
 }
 
 /// Reads from a plain connection. Like [`Socket::try_drain`], it saves the system call that would find the socket empty.
@@ -177,9 +183,9 @@ impl AsyncRead for Socket {
             if !session.has_input() {
                 ready!(tcp.poll_read_ready(cx))?;
             }
-            match session.try_read(tcp, buffer.initialize_unfilled()) {
+            match session.try_drain(tcp, buffer.initialize_unfilled()) {
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {}
-                read => return Poll::Ready(read.map(|bytes| buffer.advance(bytes))),
+                read => return Poll::Ready(read.map(|(bytes, _)| buffer.advance(bytes))),
             }
         }
     }

@@ -58,7 +58,7 @@ fn respond(request: ServerRequest, result: Result<Vec<u8>, ResponseError>) {
     let mut reply = Reply::default();
     match result {
         Ok(body) => reply.body = body,
-        Err(ResponseError { code, remark }) => reply.set_error(code, remark),
+        Err(ResponseError { code, remark, .. }) => reply.set_error(code, remark),
     }
     request.respond(&reply);
 }

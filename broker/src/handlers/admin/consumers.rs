@@ -31,14 +31,18 @@ pub fn running_info(broker: &Broker, r: &GetConsumerRunningInfo<'_>) -> Result<H
 }
 
 /// Makes a consumer process one stored message immediately. No offset changes.
-pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<HandlerResult, ResponseError> {
+pub fn consume_directly(
+    broker: &Broker,
+    r: &ConsumeDirectly<'_>,
+    may_block: bool,
+) -> Result<HandlerResult, ResponseError> {
     check_online(broker, &r.consumer_group, &r.client_id)?;
     let Some((_, offset)) = read_offset_msg_id(&r.msg_id) else {
         let remark = format!("msgId {} is not an offset id; use the message's offsetMsgId", r.msg_id);
         return Err(ResponseError::invalid(remark));
     };
 
-    let record = by_offset::message(broker, offset)?;
+    let record = by_offset::message(broker, offset, may_block)?;
     throttle::charge_copy(record.len())?;
 
     let topic = r.topic.as_deref().and_then(|topic| broker.topics.get(topic));

@@ -13,7 +13,6 @@ use protocol::requests::{QueryMessage, QueryMessageReply, ViewMessage};
 
 use crate::archive::cold;
 use crate::broker::Broker;
-use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::ownership::Request;
 use crate::connection::response::HandlerResult;
@@ -28,7 +27,7 @@ const MAX_FOUND: usize = 32;
 /// Maximum size of a response body, leaving room for the header in a frame.
 pub(super) const MAX_BODY: usize = MAX_FRAME - (64 << 10);
 
-/// Finds messages by key, unique key or tag, newest first.
+/// Finds messages by key, unique key or tag, newest first. Blocks on disk I/O.
 pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResult, ResponseError> {
     let broker = request.broker;
     // Batches and retries can share a unique key. Like Java, ignore the requested maximum for such queries.
@@ -37,17 +36,15 @@ pub fn by_key(request: Request<'_>, r: &QueryMessage<'_>) -> Result<HandlerResul
     let times = if unique { 0..=i64::MAX } else { r.begin_timestamp..=r.end_timestamp };
 
     let (mut found, is_partial) = match r.index_type.as_deref() {
-        Some("T") if !unique => {
-            (blocking(|| ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker))?, false)
-        }
-        _ => blocking(|| find_by_key(broker, r, &r.topic, times, max, unique))?,
+        Some("T") if !unique => (ByTag { topic: &r.topic, tag: &r.key, times, max }.find(broker)?, false),
+        _ => find_by_key(broker, r, &r.topic, times, max, unique)?,
     };
     if request.hides_pop_retries(&r.topic) {
         retain(&mut found, |record| !retry_owner::is_ambiguous_pop_retry(record));
     }
 
     if let Some(group) = r.retry_group.as_deref().filter(|group| unique && request.may_query_retries(group)) {
-        found.splice(..0, blocking(|| find_retries(broker, r, group))?);
+        found.splice(..0, find_retries(broker, r, group)?);
         found.truncate(max);
     }
 
@@ -136,8 +133,8 @@ fn retain(records: &mut Vec<Vec<u8>>, keep: impl Fn(&Record<'_>) -> bool) {
 pub fn view(request: Request<'_>, r: &ViewMessage) -> Result<Vec<u8>, ResponseError> {
     // A joining slave names no topic. It compares its last record, whose topic may have been deleted since.
     if r.topic.is_none() && request.may_be_slave() {
-        by_offset::unchecked(request.broker, r.offset)
+        by_offset::unchecked(request.broker, r.offset, request.may_block)
     } else {
-        by_offset::message(request.broker, r.offset)
+        by_offset::message(request.broker, r.offset, request.may_block)
     }
 }

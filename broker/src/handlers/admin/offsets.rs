@@ -16,10 +16,10 @@ use protocol::requests::{
 };
 
 use super::messages::MAX_BODY;
-use crate::archive::cold;
+use crate::archive::cold::{self, Estimate};
 use crate::broker::Broker;
-use crate::clock::blocking;
 use crate::connection::error::ResponseError;
+use crate::connection::response::HandlerResult;
 use crate::consumption::{scan, skipped};
 use crate::handlers::queue_offset;
 use crate::lag::{self, Progress};
@@ -35,8 +35,11 @@ pub fn all(broker: &Broker) -> ConsumerOffsetSerializeWrapper {
     ConsumerOffsetSerializeWrapper { data_version: Some(data_version), offset_table }
 }
 
-/// Returns offsets and backlog of a group, queue by queue.
-pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<ConsumeStats, ResponseError> {
+/// Returns offsets and backlog of a group, queue by queue. Blocks on disk I/O.
+pub fn consume_stats(
+    broker: &Broker,
+    r: &GetConsumeStats<'_>,
+) -> Result<Estimate<ConsumeStats>, ResponseError> {
     let named = |text: &str| -> Vec<String> {
         text.split(';').map(str::trim).filter(|topic| !topic.is_empty()).map(str::to_owned).collect()
     };
@@ -46,6 +49,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
     let topics = requested.clone().unwrap_or_else(|| Vec::from_iter(lag::topics(broker, &r.consumer_group)));
 
     let mut stats = ConsumeStats::default();
+    let mut is_pending = false;
     let mut listed = 0;
     for topic in topics {
         let Some(config) = broker.topics.get(&topic) else { continue };
@@ -60,13 +64,15 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
             stats.unordered_topics.push(topic.clone());
         }
         if broker.store.begin() > 0 {
-            blocking(|| scan::count(broker, &r.consumer_group, &topic));
+            scan::count(broker, &r.consumer_group, &topic);
         }
 
         stats.consume_tps += broker.stats.per_second("GROUP_GET_NUMS", &key(&topic, &r.consumer_group));
         let queues = lag::progress(broker, &broker.pop, &r.consumer_group, &topic, config.read_queue_nums);
         for (id, progress) in (0..).zip(&queues) {
-            stats.offset_table.insert(broker.message_queue(&topic, id), queue_stats(broker, r, progress)?);
+            let of_queue = queue_stats(broker, r, progress)?;
+            is_pending |= of_queue.is_pending;
+            stats.offset_table.insert(broker.message_queue(&topic, id), of_queue.value);
         }
     }
 
@@ -78,31 +84,35 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
             stats.skipped.extend(subscription.skipped.map(|count| (topic.to_owned(), count)));
         }
     });
-    Ok(stats)
+    Ok(Estimate { value: stats, is_pending })
 }
 
 fn queue_stats(
     broker: &Broker,
     r: &GetConsumeStats<'_>,
     progress: &Progress,
-) -> Result<OffsetWrapper, ResponseError> {
+) -> Result<Estimate<OffsetWrapper>, ResponseError> {
+    let mut is_pending = progress.is_min_pending;
     let last_consumed_ms = match (&progress.queue, progress.consumed.checked_sub(1)) {
         _ if r.skip_timestamps => None,
         // The backlog is known without the archive.
         (Some(queue), Some(last)) if last < queue.bounds().0 => {
-            queue_offset::store_time(broker, queue, last).unwrap_or(None)
+            let time = queue_offset::store_time(broker, queue, last);
+            is_pending |= time.as_ref().is_err_and(|error| error.pending.is_some());
+            time.unwrap_or(None)
         }
         (Some(queue), Some(last)) => queue_offset::store_time(broker, queue, last)?,
         _ => None,
     };
 
-    Ok(OffsetWrapper {
+    let value = OffsetWrapper {
         broker_offset: progress.max as i64,
         consumer_offset: progress.consumed as i64,
         last_timestamp: last_consumed_ms.unwrap_or(0),
         oldest_offset: (progress.oldest < progress.consumed).then_some(progress.oldest as i64),
         pull_offset: progress.delivered() as i64,
-    })
+    };
+    Ok(Estimate { value, is_pending })
 }
 
 /// Returns the groups that consume a topic: those connected and those with offsets on it.
@@ -119,8 +129,12 @@ pub fn topics_of_group(broker: &Broker, r: &GroupName<'_>) -> TopicList {
     TopicList { topic_list, broker_addr: Some(broker.advertised_address()) }
 }
 
-/// Returns offsets and backlog of all groups, as an encoded [`ConsumeStatsList`].
-pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Result<Vec<u8>, ResponseError> {
+/// Returns offsets and backlog of all groups, as a [`ConsumeStatsList`]. Blocks on disk I/O.
+pub fn broker_consume_stats(
+    broker: &Broker,
+    r: &GetBrokerConsumeStats,
+) -> Result<HandlerResult, ResponseError> {
+    let mut is_pending = false;
     let mut list = ConsumeStatsList { broker_addr: Some(broker.advertised_address()), ..Default::default() };
     for group in broker.groups.all().0.into_keys() {
         let is_wanted = |topic: &String| {
@@ -138,11 +152,12 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
                 skip_timestamps: false,
             };
             let stats = consume_stats(broker, &one)?;
-            for queue in stats.offset_table.values() {
+            is_pending |= stats.is_pending;
+            for queue in stats.value.offset_table.values() {
                 list.total_diff += (queue.broker_offset - queue.consumer_offset).max(0);
                 list.total_inflight_diff += (queue.pull_offset - queue.consumer_offset).max(0);
             }
-            of_group.push(stats);
+            of_group.push(stats.value);
         }
         list.consume_stats_list.push(BTreeMap::from([(group, of_group)]));
     }
@@ -154,7 +169,7 @@ pub fn broker_consume_stats(broker: &Broker, r: &GetBrokerConsumeStats) -> Resul
             body.len()
         )));
     }
-    Ok(body)
+    Ok(HandlerResult::estimate(body, is_pending))
 }
 
 /// Returns for each queue the offset of the slowest group, or `i64::MAX` where all are ahead of `compare_group`.

@@ -1,4 +1,5 @@
-//! Admin requests that read queue indexes: QUERY_CONSUME_TIME_SPAN (303) and QUERY_CONSUME_QUEUE (321).
+//! Admin requests that read queue indexes: QUERY_CONSUME_TIME_SPAN (303) and QUERY_CONSUME_QUEUE (321). Both block
+//! on disk I/O.
 
 use protocol::bodies::consume_queue::{QueueEntries, QueueEntry};
 use protocol::bodies::time_span::{ConsumeTimeSpans, QueueTimeSpan};
@@ -8,7 +9,7 @@ use store::{Entry, Queue};
 use super::topics;
 use crate::archive::cold;
 use crate::broker::Broker;
-use crate::clock::{blocking, now_ms};
+use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
 use crate::handlers::queue_offset;
 use crate::reads::selector;
@@ -22,7 +23,7 @@ const NO_TIME: i64 = -1;
 pub fn time_spans(broker: &Broker, r: &GroupOnTopic<'_>) -> Result<ConsumeTimeSpans, ResponseError> {
     let ids = 0..topics::find(broker, &r.topic)?.write_queue_nums;
     // Ask for all queues before failing, so that the archive is searched for them at once.
-    let spans: Vec<_> = blocking(|| ids.map(|id| time_span(broker, r, id)).collect());
+    let spans: Vec<_> = ids.map(|id| time_span(broker, r, id)).collect();
     Ok(ConsumeTimeSpans { consume_time_span_set: spans.into_iter().collect::<Result<_, _>>()? })
 }
 
@@ -45,7 +46,7 @@ pub fn entries(broker: &Broker, r: &QueryConsumeQueue<'_>) -> Result<QueueEntrie
     let selector = subscription
         .and_then(|s| selector::read(&broker.expressions, Some(&s.expression_type), &s.sub_string).ok());
 
-    let entries = blocking(|| read(&queue, r.index, r.count.clamp(0, MAX_ENTRIES) as u64))?;
+    let entries = read(&queue, r.index, r.count.clamp(0, MAX_ENTRIES) as u64)?;
     response.queue_data.extend(entries.iter().map(|entry| QueueEntry {
         eval: selector.as_ref().is_some_and(|selector| selector.tags.matches(entry.tags_code)),
         physic_offset: entry.physical as i64,

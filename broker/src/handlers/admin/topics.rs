@@ -13,9 +13,9 @@ use protocol::json::JsonBody;
 use protocol::requests::{CreateTopic, GetPage, GetPageReply, TopicName};
 
 use super::{attributes, pages};
-use crate::archive::{cold, retention};
+use crate::archive::cold::{self, Estimate};
+use crate::archive::retention;
 use crate::broker::Broker;
-use crate::clock::blocking;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
 use crate::metadata::MAX_CONFIG;
@@ -136,26 +136,28 @@ pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, Respo
     broker.topics.get(&r.topic).ok_or_else(|| ResponseError::no_topic(remark()))
 }
 
-/// Returns the bounds of a topic's queues.
-pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, ResponseError> {
+/// Returns the bounds of a topic's queues. Blocks on disk I/O.
+pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<Estimate<TopicStatsTable>, ResponseError> {
     let topic = find(broker, &r.topic)?;
     let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
     let mut table = TopicStatsTable { topic_put_tps, ..Default::default() };
+    let mut is_pending = false;
 
     for id in 0..queues_in_use(&topic) {
         let mut offset = TopicOffset::default();
         if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
-            let min = cold::first_offset_or_lower(broker, &queue);
+            let min = cold::estimate_first_offset(broker, &queue);
+            is_pending |= min.is_pending;
             let max = queue.next();
-            offset.min_offset = min as i64;
+            offset.min_offset = min.value as i64;
             offset.max_offset = max as i64;
-            let last = blocking(|| queue.last_entry(true)).map_err(ResponseError::failed)?;
+            let last = queue.last_entry(true).map_err(ResponseError::failed)?;
             offset.last_update_timestamp =
-                last.map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(&e)))?.unwrap_or(0);
+                last.map_or(Ok(None), |e| broker.store.intact_store_time(&e))?.unwrap_or(0);
         }
         table.offset_table.insert(broker.message_queue(&r.topic, id), offset);
     }
-    Ok(table)
+    Ok(Estimate { value: table, is_pending })
 }
 
 /// Returns the system topics.

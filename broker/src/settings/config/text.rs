@@ -68,7 +68,7 @@ mod tests {
             pageCacheKeepBytes=0 startWithoutRepair=true secureListenPort=6 tls.config.file=/tls \
             registerNameServerPeriod=10001 serverChannelMaxIdleTimeSeconds=9 slaveReadEnable=true slaveTimeout=9 \
             recallMessageEnable=false timerEntriesInMemory=300 timerMaxDelaySec=9 timerMaxPendingRatio=9 timerWheelEnable=false \
-            storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 writeGraceMillis=9 writeTimeoutMillis=101";
+            storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 workerThreads=9 writeGraceMillis=9 writeTimeoutMillis=101";
         let mut given: Vec<String> = given.split_whitespace().map(str::to_owned).collect();
         let config = config(&given.join("\n"));
         assert_eq!(config.unknown, []);

@@ -142,7 +142,7 @@ fn empty_pop_gets_a_specific_response_code() {
 fn read_only_master_rejects_a_resend_with_the_remedy() {
     let fixture = Fixture::empty(&[("brokerPermission", "4")]);
     let request = ResendDeadLetter { group: "G".into(), offset: 0, new_id: "id".into(), dry_run: false };
-    let error = broker::handlers::resend_dead_letter::resend(&fixture.broker, &request).err().unwrap();
+    let error = broker::handlers::resend_dead_letter::resend(&fixture.broker, &request, false).err().unwrap();
     assert_eq!(error.code, ResponseCode::ILLEGAL_OPERATION);
     assert!(error.remark.ends_with("is read-only; resend to all groups"), "{error:?}");
 }

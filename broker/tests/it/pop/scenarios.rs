@@ -122,7 +122,7 @@ fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
     let stats_request =
         GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None, skip_timestamps: false };
     let (_, shown) =
-        consume_stats(&fixture.broker, &stats_request).unwrap().offset_table.pop_first().unwrap();
+        consume_stats(&fixture.broker, &stats_request).unwrap().value.offset_table.pop_first().unwrap();
     assert_eq!(
         (shown.consumer_offset, shown.pull_offset, fixture.broker.offsets.get("G", "T", 0)),
         (3, 4, Some(1))

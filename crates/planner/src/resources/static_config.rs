@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::{LogFormat, StorageType};
-use manifest::units::parse_quantity;
+use manifest::units::{parse_amount, parse_quantity};
 use serde_json::json;
 
 use super::live_config::is_live;
@@ -23,6 +23,10 @@ use crate::resources::child::object;
 const MAX_MEMBERS: u32 = 5;
 const MAX_CONTROLLERS: u32 = 5;
 const MAX_NAME_SERVERS: u32 = 9;
+/// A pod may use more CPU than it requests, and a second worker can run while the first waits for a write.
+const MIN_WORKER_THREADS: u128 = 2;
+/// Appends are serial, so more workers would mostly wait for each other.
+const MAX_WORKER_THREADS: u128 = 8;
 /// Where the internal secret is mounted.
 pub(super) const INTERNAL_DIR: &str = "/etc/gantry/internal";
 
@@ -96,6 +100,9 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
         if !settings.contains_key("drainTimeoutMillis") {
             put(&mut settings, "drainTimeoutMillis", default_drain_ms(desired));
         }
+        if let Some(threads) = default_worker_threads(desired) {
+            settings.entry("workerThreads".to_owned()).or_insert(threads.to_string());
+        }
 
         put(&mut settings, "adminPort", ports.admin);
         put(&mut settings, "adminTokenFile", format!("{INTERNAL_DIR}/token"));
@@ -166,6 +173,18 @@ pub(super) fn logging(desired: &Desired) -> [(String, String); 1] {
 fn default_drain_ms(desired: &Desired) -> u128 {
     let grace = desired.validated.times().grace_period;
     (grace.as_millis() / 2).min(600_000)
+}
+
+/// Returns a broker's workers for its CPU request. The broker itself sees only its limit, or all CPUs of the node.
+fn default_worker_threads(desired: &Desired) -> Option<u128> {
+    if !manifest::versions::has_broker_worker_threads(&desired.effective.version) {
+        return None;
+    }
+
+    let resources = &desired.spec().brokers.resources;
+    // Kubernetes takes the limit for a missing request.
+    let request = resources.requests.get("cpu").or(resources.limits.get("cpu"))?;
+    Some(parse_amount(request)?.div_ceil(1_000).clamp(MIN_WORKER_THREADS, MAX_WORKER_THREADS))
 }
 
 pub(crate) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {

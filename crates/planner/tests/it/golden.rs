@@ -91,6 +91,24 @@ fn broker_on_an_empty_dir_is_configured_with_its_eviction_limit() {
 }
 
 #[test]
+fn worker_threads_of_a_broker_follow_its_cpu_request() {
+    for (version, brokers, threads) in [
+        ("0.2.0", "resources: { requests: { cpu: 100m } }", Some("2")),
+        ("0.2.0", "resources: { requests: { cpu: 2500m }, limits: { cpu: 6 } }", Some("3")),
+        ("0.2.0", "resources: { requests: { cpu: 32 } }", Some("8")),
+        ("0.2.0", "resources: { limits: { cpu: 6 } }", Some("6")),
+        ("0.2.0", "resources: { requests: { cpu: 4 } }, config: { workerThreads: 16 }", Some("16")),
+        ("0.2.0", "resources: { requests: { memory: 1Gi } }", None),
+        ("0.1.0", "resources: { requests: { cpu: 4 } }", None),
+    ] {
+        let spec = format!("version: {version}, brokers: {{ storage: {{ size: 8Gi }}, {brokers} }}");
+        let yaml = objects_as_yaml(&with_spec(&spec));
+        let configured = yaml.lines().find_map(|line| line.trim().strip_prefix("workerThreads="));
+        assert_eq!(configured, threads, "{spec}");
+    }
+}
+
+#[test]
 fn controllers_admit_the_console_but_not_the_proxy() {
     let admitted = |console: bool| {
         let objects = objects(&with_spec(&format!(

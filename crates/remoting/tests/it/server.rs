@@ -38,6 +38,38 @@ async fn frames_of_one_read_get_their_responses_in_one_write() {
     assert_eq!(n, all.len(), "all responses arrive in one read");
 }
 
+#[tokio::test]
+async fn idle_connection_leaves_its_write_buffer_to_the_next() {
+    const SIZE: u32 = 30_000;
+
+    let server = Server::start(Limits::default()).await;
+    let mut first = server.connect().await;
+    first.write(&request(BIG, 1, &SIZE.to_be_bytes())).await;
+    assert_eq!(first.read_response().await, Some((1, vec![7; SIZE as usize])));
+
+    server.connect().await.echo(2).await;
+    assert!(server.observed.write_capacity.load(SeqCst) > SIZE as usize);
+    assert_eq!(server.observed.max_unwritten.load(SeqCst), 0);
+}
+
+#[tokio::test]
+async fn connection_with_many_large_responses_lets_other_tasks_run() {
+    const REQUESTS: usize = 16;
+
+    let server = Server::start(Limits::default()).await;
+    let mut wire = server.connect().await;
+    wire.write(&request(BIG, 1, &(32_u32 << 10).to_be_bytes()).repeat(REQUESTS)).await;
+
+    let first_seen = async {
+        while server.observed.frames.load(SeqCst) == 0 {
+            tokio::task::yield_now().await;
+        }
+        server.observed.frames.load(SeqCst)
+    };
+    let handled = soon("the first frames", first_seen).await;
+    assert!(handled <= 4, "{handled} of {REQUESTS} frames were handled without a yield");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn held_frames_are_handled_in_order_after_each_pause_and_at_shutdown() {
     // The small buffer stays more than half full, and the large one is replaced at the first pause.

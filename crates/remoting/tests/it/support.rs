@@ -66,6 +66,8 @@ pub struct Observations {
     pub closed: AtomicUsize,
     /// The largest number of unwritten bytes that a session has seen.
     pub max_unwritten: AtomicUsize,
+    /// The capacity of the write buffer before the last frame.
+    pub write_capacity: AtomicUsize,
 }
 
 struct ScriptService(Arc<Observations>);
@@ -121,6 +123,7 @@ impl Session for Script {
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         self.observed.frames.fetch_add(1, Ordering::SeqCst);
         self.observed.max_unwritten.fetch_max(out.len(), Ordering::SeqCst);
+        self.observed.write_capacity.store(out.capacity(), Ordering::SeqCst);
         let opaque = frame.header.opaque;
         match frame.header.code {
             PANIC => panic!("requested by the test"),

@@ -40,6 +40,9 @@ table! {
     /// How long a running master still accepts messages after it loses write permission, because clients refresh their
     /// routes only every 30 s or less often.
     writeGraceMillis: Millis(0..=600_000) = 60_000, Restart;
+    /// The number of threads that serve connections. The operator sets it to the pod's CPU request, rounded up, at
+    /// least 2 and at most 8. Default: the number of CPUs, at most 8.
+    workerThreads: Number(1..=256) = 8, Restart;
 
     /// The port for clients. The broker also listens on this port minus 2, for the VIP channel.
     listenPort: Number(1026..=65_535) = 10911, Field("spec.listeners");
@@ -89,8 +92,7 @@ table! {
     /// Bytes at the end of the log that stay in the page cache. Older pages are evicted when page allocation slows down
     /// appends. 0 disables eviction.
     pageCacheKeepBytes: Bytes(0..=64 << 30) = 128 << 20, Restart;
-    /// Bytes at the end of the log that a master caches in memory; a slave caches a quarter. Reading a backlog uses up
-    /// to 25% more.
+    /// Bytes at the end of the log that a master caches in memory.
     tailCacheBytes: Bytes(1 << 20..=64 << 30) = 64 << 20, Restart;
     /// Hours of the day at which expired segments are deleted, as in `04` or `04;16`. Unlike in Java, they are in UTC.
     deleteWhen: Text = "04", Restart(ValueForm::HoursOfDay);
@@ -125,8 +127,8 @@ table! {
     /// Maximum number of suspended pulls and, separately, of suspended POP requests for lite topics. Further ones get
     /// an immediate response.
     maxParkedPulls: Number(1..=10_000_000) = 100_000, Restart;
-    /// Maximum number of messages per pull.
-    maxTransferCountOnMessageInMemory: Number(1..=1024) = 32, Restart;
+    /// Maximum number of messages per pull. A client gets no more than it requests. Java's default is 32.
+    maxTransferCountOnMessageInMemory: Number(1..=1024) = 1024, Restart;
     /// Maximum bytes per pull or POP request. A single message may exceed it.
     maxTransferBytesOnMessageInMemory: Bytes(4 << 10..=16 << 20) = 256 << 10, Restart;
     /// Memory for messages and indexes that consumers read from the archive.

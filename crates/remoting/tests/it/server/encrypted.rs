@@ -90,6 +90,32 @@ async fn echoes(client: &Client, size: usize) -> bool {
 }
 
 #[tokio::test]
+async fn encrypted_read_reports_a_drained_socket_and_loses_no_input() {
+    let fixture = Fixture::start(Port::Main, Enforcing, Disabled).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = remoting::resolver::watch(&listener.local_addr().unwrap().to_string());
+    let connector = trust_all(None, None);
+    let accept = async { fixture.tls.acceptor(Port::Main).accept(listener.accept().await.unwrap().0).await };
+    let (peer, socket) = tokio::join!(connector.connect(&addr), accept);
+    let mut peer = peer.unwrap();
+    let mut socket = socket.unwrap();
+    let mut next = async || {
+        soon("input", socket.readable()).await.unwrap();
+        socket.try_drain(&mut [0; 4]).unwrap()
+    };
+
+    peer.write_all(b"12").await.unwrap();
+    assert_eq!(next().await, (2, true));
+
+    peer.write_all(b"345678").await.unwrap();
+    assert_eq!([next().await, next().await], [(4, false), (2, false)]);
+
+    peer.write_all(b"9").await.unwrap();
+    peer.shutdown().await.unwrap();
+    assert_eq!([next().await.0, next().await.0], [1, 0]);
+}
+
+#[tokio::test]
 async fn each_port_admits_the_peers_that_its_modes_allow() {
     let listener = |name: &str| Port::Listener(name.to_owned());
     // The expected results are for a plain client, a TLS client and a member.
