@@ -136,7 +136,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
 
 /// Registers the metrics that show whether more CPUs or a faster disk would help.
 fn register_load(metrics: &Metrics, broker: &Broker) {
-    let workers = tokio::runtime::Handle::current().metrics().num_workers();
+    let workers = tokio::runtime::Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers());
     metrics.gauge("gantry_broker_worker_threads", "Threads that serve connections.", move || workers as f64);
 
     let export = Exporter::new(metrics, &broker.store);

@@ -1261,6 +1261,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   outside-broker-0-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -1280,6 +1281,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   outside-broker-0-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -1299,6 +1301,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   outside-broker-0-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -1318,6 +1321,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   outside-broker-0-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -1337,11 +1341,12 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2f6a6a7ec631bc81
+    gantry.rs/intent-hash: 4a6b5520442432ab
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -1351,7 +1356,7 @@ metadata:
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: outside-broker-0-29100616
+  name: outside-broker-0-7103ea31
   namespace: messaging
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1434,7 +1439,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2ff556768083c7e7
+    gantry.rs/intent-hash: 83dbd4b56a775d58
     gantry.rs/requested: "{\"attributesClass\":\"gold\",\"size\":\"50Gi\",\"storageClass\":\"fast\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1470,7 +1475,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 5503bd8828a3b8c5
+        gantry.rs/template-hash: ccbbee121badf713
         team: mq
       labels:
         app.kubernetes.io/component: broker
@@ -1641,7 +1646,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: outside-broker-0-29100616
+          name: outside-broker-0-7103ea31
         name: static
       - configMap:
           name: outside-broker-0-live

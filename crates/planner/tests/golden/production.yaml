@@ -1981,6 +1981,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-0-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -1999,6 +2000,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-0-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2017,6 +2019,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-0-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2035,6 +2038,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-0-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2053,11 +2057,12 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c13d018a47b44ae2
+    gantry.rs/intent-hash: 4571a884c5fa25f9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2067,7 +2072,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: orders-broker-0-2a5b0ee2
+  name: orders-broker-0-1552de97
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -2168,7 +2173,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 592080f3ad19c3cb
+    gantry.rs/intent-hash: 2eb38b0f2b1d44a4
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -2205,7 +2210,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: b3740177596d436d
+        gantry.rs/template-hash: 308b63cc319579b9
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2365,7 +2370,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: orders-broker-0-2a5b0ee2
+          name: orders-broker-0-1552de97
         name: static
       - configMap:
           name: orders-broker-0-live
@@ -2420,6 +2425,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-1-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2438,6 +2444,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-1-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2456,6 +2463,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-1-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2474,6 +2482,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-1-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2492,11 +2501,12 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: fcb778237aa2e5ef
+    gantry.rs/intent-hash: 07aa8a1bf14afcb4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2506,7 +2516,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: orders-broker-1-b4e16aae
+  name: orders-broker-1-c452578e
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -2607,7 +2617,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 913b2cb0cab018eb
+    gantry.rs/intent-hash: 2ed28b5256ef43fa
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -2644,7 +2654,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 9c857551f84be7f5
+        gantry.rs/template-hash: 2f9513e294c5a64d
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2804,7 +2814,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: orders-broker-1-b4e16aae
+          name: orders-broker-1-c452578e
         name: static
       - configMap:
           name: orders-broker-1-live
@@ -2859,6 +2869,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-2-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2877,6 +2888,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-2-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2895,6 +2907,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-2-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2913,6 +2926,7 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
   orders-broker-2-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
@@ -2931,11 +2945,12 @@ data:
     secureListenPort=10910
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-broker.properties
+    workerThreads=2
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 50962ae60e0fb8b0
+    gantry.rs/intent-hash: 8d43d59b00628ed3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2945,7 +2960,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
-  name: orders-broker-2-f151737f
+  name: orders-broker-2-13d82d46
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -3046,7 +3061,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: d38b7e45581e9378
+    gantry.rs/intent-hash: 1c44745cc1cddb87
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -3083,7 +3098,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 7ba51f050eab1b41
+        gantry.rs/template-hash: e02bb0fb1b2ccef9
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -3243,7 +3258,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: orders-broker-2-f151737f
+          name: orders-broker-2-13d82d46
         name: static
       - configMap:
           name: orders-broker-2-live

@@ -101,10 +101,10 @@ fn worker_threads_of_a_broker_follow_its_cpu_request() {
         ("0.2.0", "resources: { requests: { memory: 1Gi } }", None),
         ("0.1.0", "resources: { requests: { cpu: 4 } }", None),
     ] {
-        let spec = format!("version: {version}, brokers: {{ storage: {{ size: 8Gi }}, {brokers} }}");
-        let yaml = objects_as_yaml(&with_spec(&spec));
+        let spec = format!("brokers: {{ storage: {{ size: 8Gi }}, {brokers} }}");
+        let yaml = objects_as_yaml(&with_spec(&spec).replace("0.1.0", version));
         let configured = yaml.lines().find_map(|line| line.trim().strip_prefix("workerThreads="));
-        assert_eq!(configured, threads, "{spec}");
+        assert_eq!(configured, threads, "{version}, {spec}");
     }
 }
 
