@@ -650,6 +650,10 @@ impl PendingResponses {
     /// Resolves when [`PendingResponses::release`] has work. Cancel safe.
     pub async fn progress(&mut self) {
         let Self { broker, deferred, flushed, replicated, settings, deadlines, .. } = self;
+        if deferred.is_empty() && deadlines.is_empty() {
+            return std::future::pending().await;
+        }
+
         // Mark the settings as seen before reading them, so that a later change wakes this future.
         settings.mark_unchanged();
         let flush = deferred.waits_for_flush();
@@ -746,6 +750,7 @@ impl<'a> SendResponder<'a> {
     }
 
     /// Encodes the response to one send, unless it is one-way.
+    #[inline(always)]
     pub fn respond(&mut self, reply: &SendReply<'_>, out: &mut Vec<u8>) {
         let before = out.len();
         let caller = &reply.send.caller;

@@ -124,7 +124,7 @@ impl From<MissingField> for SendError {
 }
 
 /// Validates a send and adds its records to the batch. `address` is the broker's own.
-#[inline]
+#[inline(always)]
 pub fn prepare(
     broker: &Broker,
     address: SocketAddr,
@@ -634,6 +634,7 @@ fn push_batch(
     if pending.records.start == batch.len() { Err(malformed()) } else { Ok(()) }
 }
 
+#[inline(always)]
 fn push(
     queue: Arc<Queue>,
     record: &NewRecord<'_>,
@@ -679,6 +680,7 @@ impl SendReply<'_> {
 }
 
 impl EncodeExt for SendReply<'_> {
+    #[inline(always)]
     fn encode(&self, w: &mut ExtWriter<'_>) {
         w.prepared(&self.broker.send_reply);
         match self.stored {

@@ -6,71 +6,109 @@ use crate::checksums::BLOCK;
 /// Blocks processed in parallel. The CRC instruction has a latency of three cycles and a throughput of one per cycle.
 const LANES: usize = 3;
 
-/// Extends the checksum `crc` over `bytes`. Pass 0 to start a new checksum.
-pub(crate) fn append(crc: u32, bytes: &[u8]) -> u32 {
-    append_each([crc], [bytes])[0]
-}
+type Block = [u8; BLOCK as usize];
 
-/// Returns the checksum of each block.
-pub(crate) fn checksum_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<Item = u32> {
-    let (groups, rest) = blocks.as_chunks::<LANES>();
-    let grouped =
-        groups.iter().flat_map(|group| append_each([0; LANES], group.each_ref().map(|block| &block[..])));
-    grouped.chain(rest.iter().map(|block| append(0, block)))
-}
-
-/// Extends each checksum over its part. All parts must have the same length.
-fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
-    // Without optimization the loops below would slow every test down, and `make run`.
+/// Extends the checksum `crc` over `bytes`. Pass 0 to start a new checksum. An array needs no branches on its length.
+#[inline(always)]
+pub(crate) fn append(crc: u32, bytes: &(impl AsRef<[u8]> + ?Sized)) -> u32 {
     #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
     if is_x86_feature_detected!("sse4.2") {
         // SAFETY: the processor has the one feature that the function requires.
         #[allow(unsafe_code)]
-        return unsafe { append_with_sse42(crcs, parts) };
+        return unsafe { sse42::append(crc, bytes) };
     }
-    std::array::from_fn(|lane| ::crc32c::crc32c_append(crcs[lane], parts[lane]))
+    ::crc32c::crc32c_append(crc, bytes.as_ref())
 }
 
+/// Returns the checksum of each block.
+pub(crate) fn checksum_blocks(blocks: &[Block]) -> impl Iterator<Item = u32> {
+    let (groups, rest) = blocks.as_chunks::<LANES>();
+    groups.iter().flat_map(checksum_group).chain(rest.iter().map(|block| append(0, block)))
+}
+
+fn checksum_group(blocks: &[Block; LANES]) -> [u32; LANES] {
+    #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
+    if is_x86_feature_detected!("sse4.2") {
+        // SAFETY: the processor has the one feature that the function requires.
+        #[allow(unsafe_code)]
+        return unsafe { sse42::checksum_group(blocks) };
+    }
+    blocks.each_ref().map(|block| ::crc32c::crc32c(block))
+}
+
+/// Without optimization these loops would slow every test down, and `make run`.
 #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
-#[target_feature(enable = "sse4.2")]
-fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
-    use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u32, _mm_crc32_u64};
-    /// Words of each part per iteration of the unrolled loop.
-    const STRIDE: usize = 32;
+mod sse42 {
+    use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u16, _mm_crc32_u32, _mm_crc32_u64};
 
-    // No `map` on the arrays: it is not inlined into a function with a target feature.
-    let count = parts[0].len() / 8 / STRIDE;
-    let mut state = [0; N];
-    let mut strides = [&[][..]; N];
-    for lane in 0..N {
-        state[lane] = u64::from(!crcs[lane]);
-        strides[lane] = &parts[lane].as_chunks::<8>().0.as_chunks::<STRIDE>().0[..count];
-    }
+    use super::{BLOCK, Block, LANES};
 
-    for at in 0..count {
-        for word in 0..STRIDE {
-            for (crc, strides) in state.iter_mut().zip(strides) {
-                *crc = _mm_crc32_u64(*crc, u64::from_le_bytes(strides[at][word]));
-            }
-        }
-    }
+    /// Bytes per iteration of the unrolled loops.
+    const STRIDE: usize = 256;
 
-    for lane in 0..N {
-        let (words, bytes) = parts[lane][count * 8 * STRIDE..].as_chunks::<8>();
-        for word in words {
-            state[lane] = _mm_crc32_u64(state[lane], u64::from_le_bytes(*word));
+    #[target_feature(enable = "sse4.2")]
+    pub fn append(crc: u32, bytes: &(impl AsRef<[u8]> + ?Sized)) -> u32 {
+        let mut crc = !crc;
+        let mut rest = bytes.as_ref();
+        while rest.len() >= STRIDE {
+            take_words::<STRIDE>(&mut crc, &mut rest);
         }
-        let mut crc = state[lane] as u32;
-        let (half, bytes) = bytes.as_chunks::<4>();
-        if let [half] = half {
-            crc = _mm_crc32_u32(crc, u32::from_le_bytes(*half));
+
+        // The parts of a record are short, so the setup of a loop would cost more than their words.
+        take_words::<128>(&mut crc, &mut rest);
+        take_words::<64>(&mut crc, &mut rest);
+        take_words::<32>(&mut crc, &mut rest);
+        take_words::<16>(&mut crc, &mut rest);
+        take_words::<8>(&mut crc, &mut rest);
+        if rest.is_empty() {
+            return !crc;
         }
-        for byte in bytes {
+
+        if let Some(bytes) = take(&mut rest) {
+            crc = _mm_crc32_u32(crc, u32::from_le_bytes(*bytes));
+        }
+        if let Some(bytes) = take(&mut rest) {
+            crc = _mm_crc32_u16(crc, u16::from_le_bytes(*bytes));
+        }
+        if let [byte] = rest {
             crc = _mm_crc32_u8(crc, *byte);
         }
-        crcs[lane] = !crc;
+        !crc
     }
-    crcs
+
+    #[target_feature(enable = "sse4.2")]
+    pub fn checksum_group(blocks: &[Block; LANES]) -> [u32; LANES] {
+        let mut crcs = [u64::from(u32::MAX); LANES];
+        for stride in 0..BLOCK as usize / STRIDE {
+            for word in 0..STRIDE / 8 {
+                for (crc, block) in crcs.iter_mut().zip(blocks) {
+                    let bytes = block.as_chunks().0[stride * STRIDE / 8 + word];
+                    *crc = _mm_crc32_u64(*crc, u64::from_le_bytes(bytes));
+                }
+            }
+        }
+        crcs.map(|crc| !(crc as u32))
+    }
+
+    /// Extends `crc` over the next `N` bytes, if there are that many.
+    #[inline]
+    #[target_feature(enable = "sse4.2")]
+    fn take_words<const N: usize>(crc: &mut u32, rest: &mut &[u8]) {
+        let Some(bytes) = take::<N>(rest) else { return };
+
+        let mut state = u64::from(*crc);
+        for word in bytes.as_chunks().0 {
+            state = _mm_crc32_u64(state, u64::from_le_bytes(*word));
+        }
+        *crc = state as u32;
+    }
+
+    #[inline(always)]
+    fn take<'a, const N: usize>(rest: &mut &'a [u8]) -> Option<&'a [u8; N]> {
+        let (first, after) = rest.split_first_chunk()?;
+        *rest = after;
+        Some(first)
+    }
 }
 
 #[cfg(test)]

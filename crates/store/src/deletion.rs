@@ -134,7 +134,9 @@ impl Store {
             let found = scan_for_index(&segment, segment.base.max(end), |record, checksum| {
                 if record.topic == topic
                     && let Indexed::DuplicateOffset(r) =
-                        index_record(record, checksum, &segment, &self.dropped, &self.queues, &keys)
+                        index_record(record, checksum, &segment, &self.dropped, &self.queues, |key| {
+                            keys.push_all(&[key])
+                        })
                 {
                     warn!("not indexed: {r}");
                 }

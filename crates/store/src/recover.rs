@@ -432,7 +432,7 @@ fn index_records(
         let end = scan_for_index(segment, from, |record, checksum| {
             (context.progress)();
             if let Indexed::DuplicateOffset(repeated) =
-                index_record(record, checksum, segment, dropped, &r.queues, keys)
+                index_record(record, checksum, segment, dropped, &r.queues, |key| keys.push_all(&[key]))
             {
                 warn!("not indexed: {repeated}");
             }

@@ -1,4 +1,4 @@
-//! A broker without replicas has a damaged block: everything outside that block stays usable.
+//! A broker without replicas has damaged records: all others stay usable.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
@@ -21,7 +21,8 @@ fn without_a_copy_consumers_read_up_to_the_damage_and_can_skip_it() {
     let padding = format!("padding\u{1}{}\u{2}", "x".repeat(500));
     (0..MESSAGES).for_each(|id| _ = send(&mut talk, TOPIC, id, &padding));
     assert!(server.stop());
-    corrupt(&server.store(), 10_000);
+    // Within records of queue 0. Intact records are delivered even if they share the block.
+    corrupt(&server.store(), 12_000);
     server.start_and_wait();
     let mut talk = Connection::connect(&server.addr()).expect("a broker");
 

@@ -2,11 +2,9 @@
 //! it become visible.
 
 use std::io;
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use memchr::memmem::Finder;
-use protocol::message::{self, Decoded};
+use protocol::message::{self, BLANK_HEAD, Decoded};
 use protocol::names::METADATA_TOPIC;
 use replication::FollowedLog;
 use replication::epochs::History;
@@ -141,24 +139,24 @@ pub(crate) fn reset_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Re
 
 /// Returns the length of `records` up to the end of the first metadata record, or `None` if there is none.
 fn through_next_change(records: &[u8]) -> Option<usize> {
-    static TOPIC: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(METADATA_TOPIC));
-    // Fast path: there is rarely one, and a substring search rules it out.
-    TOPIC.find(records)?;
-
     let mut len = 0;
     loop {
         let rest = records.get(len..)?;
-        match message::decode(rest, rest.len()) {
-            Decoded::Record(record) => {
-                len += record.total_size;
-                if record.topic == METADATA_TOPIC {
-                    return Some(len);
-                }
-            }
-            Decoded::Blank(size) => len += size,
-            Decoded::NeedMore(_) | Decoded::Malformed(_) => return None,
+        match message::decode(rest.get(..BLANK_HEAD)?, rest.len()) {
+            Decoded::NeedMore(size) if is_change(rest.get(..size)?) => return Some(len + size),
+            Decoded::NeedMore(size) | Decoded::Blank(size) => len += size,
+            Decoded::Record(_) | Decoded::Malformed(_) => return None,
         }
     }
+}
+
+fn is_change(record: &[u8]) -> bool {
+    // Most records are ruled out without decoding them. The topic follows its length, which has one or two bytes.
+    let Some(parts) = message::split_record(record) else { return false };
+    let is_at = |at| parts.trailer.get(at..at + METADATA_TOPIC.len()) == Some(METADATA_TOPIC.as_bytes());
+
+    (is_at(1) || is_at(2))
+        && matches!(message::decode(record, record.len()), Decoded::Record(r) if r.topic == METADATA_TOPIC)
 }
 
 #[cfg(test)]
@@ -184,6 +182,7 @@ mod tests {
         for (parts, want) in [
             (vec![&plain], None),
             (vec![&decoy, &plain], None),
+            (vec![&record(&format!("{METADATA_TOPIC}2"), "")], None),
             (vec![&change], Some(1)),
             (vec![&decoy, &blank, &change, &plain], Some(3)),
             (vec![&plain, &change, &change], Some(2)),

@@ -26,7 +26,7 @@ pub(super) struct CompactEntry {
 
 impl ActiveEntries {
     /// Adds an entry of the segment with this base.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, segment: u64, entry: &Entry) {
         // The first chunk starts small, because most queues have few messages per segment.
         if self.last.len() == CHUNK_LEN {
@@ -61,17 +61,21 @@ impl ActiveEntries {
 
     /// Appends `n` entries, starting at queue offset `from`, to `out`. `first` is the queue offset of entry 0.
     pub fn copy(&self, segment: u64, first: u64, from: u64, n: usize, out: &mut Vec<Entry>) {
-        let start = (from - first) as usize;
-        let entry = |i: usize| {
-            let c = self.get(i);
-            Entry {
+        let mut at = (from - first) as usize;
+        let end = at + n;
+
+        while at < end {
+            let count = (end - at).min(CHUNK_LEN - at % CHUNK_LEN);
+            let compact = &self.chunk(at / CHUNK_LEN)[at % CHUNK_LEN..][..count];
+            let first = first + at as u64;
+            out.extend(compact.iter().enumerate().map(move |(i, c)| Entry {
                 queue_offset: first + i as u64,
                 physical: segment + c.relative as u64,
                 size: c.size,
                 tags_code: c.tags_code,
                 checksum: c.checksum,
-            }
-        };
-        out.extend((start..start + n).map(entry));
+            }));
+            at += count;
+        }
     }
 }

@@ -26,7 +26,7 @@ const LEN: usize = 24;
 const FIELDS_LEN: usize = LEN - 4;
 /// Entries that a read holds on the stack: the default batch of every client.
 const INLINE_ENTRIES: usize = 32;
-const WRITE_BUFFER_BYTES: usize = 1 << 20;
+const WRITE_BUFFER_ENTRIES: usize = (1 << 20) / LEN;
 
 /// The checked entries of one index file.
 pub(super) struct CheckedEntries {
@@ -85,7 +85,7 @@ impl CheckedEntries {
 
     /// Returns a writer for all entries.
     pub fn writer(&self) -> Writer<'_> {
-        Writer { entries: self, written: 0, buffer: Vec::new() }
+        Writer { entries: self, written: 0, buffer: Vec::with_capacity(WRITE_BUFFER_ENTRIES) }
     }
 
     fn position(&self, number: u64) -> u64 {
@@ -122,7 +122,7 @@ impl CheckedEntries {
 
     #[inline]
     fn crc(&self, bytes: &[u8; LEN], number: u64) -> u32 {
-        crc32c::append((self.seed + number) as u32, &bytes[..FIELDS_LEN])
+        crc32c::append((self.seed + number) as u32, &bytes.as_chunks::<FIELDS_LEN>().0[0])
     }
 }
 
@@ -137,7 +137,7 @@ impl Writer<'_> {
     pub fn put(&mut self, entry: &Entry) -> io::Result<()> {
         let number = self.written + self.buffer.len() as u64;
         self.buffer.push(self.entries.encode(entry, number));
-        if self.buffer.len() * LEN >= WRITE_BUFFER_BYTES { self.flush() } else { Ok(()) }
+        if self.buffer.len() == WRITE_BUFFER_ENTRIES { self.flush() } else { Ok(()) }
     }
 
     pub fn flush(&mut self) -> io::Result<()> {

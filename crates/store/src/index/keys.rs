@@ -18,6 +18,7 @@ pub struct KeyEntry {
 }
 
 /// Returns the index hash of a topic and key. It is part of the file format and must never change.
+#[inline(always)]
 pub fn hash(topic: &str, key: &str) -> u32 {
     let h = mix(mix(0, topic.as_bytes()), key.as_bytes());
     (h ^ h >> 32) as u32

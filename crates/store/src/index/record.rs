@@ -7,7 +7,7 @@ use protocol::message::{Record, SYS_TRANSACTION};
 use protocol::properties;
 
 use super::checksum::RecordChecksum;
-use super::keys::{self, ActiveKeys, KeyEntry};
+use super::keys::{self, KeyEntry};
 use super::queue::{Entry, Queue};
 use super::table::{MAX_QUEUES, QueueTable};
 use crate::dropped::DeletedTopics;
@@ -49,7 +49,7 @@ pub(crate) fn index_record(
     segment: &Segment,
     dropped: &DeletedTopics,
     queues: &QueueTable,
-    active: &ActiveKeys,
+    mut add_key: impl FnMut(KeyEntry),
 ) -> Indexed {
     let physical = record.physical_offset as u64;
     let transaction = record.sys_flag & SYS_TRANSACTION;
@@ -84,6 +84,6 @@ pub(crate) fn index_record(
 
     let relative = (physical - segment.base) as u32;
     let hashes = keys::of_record(reserved.uniq_key, reserved.keys).map(|k| keys::hash(record.topic, k));
-    hashes.for_each(|hash| active.push_all(&[KeyEntry { hash, relative }]));
+    hashes.for_each(|hash| add_key(KeyEntry { hash, relative }));
     indexed
 }

@@ -121,12 +121,14 @@ impl Store {
         self.written.store(end, Ordering::Release);
 
         let mut repeated = (0, None);
+        let mut keys = Vec::with_capacity(2 * records.len());
         visible.reserve(records.len());
         let mut unconfirmed = self.lock_unconfirmed();
         for record in records {
             let encoded = &bytes[(record.physical_offset as u64 - begin) as usize..][..record.total_size];
             let checksum = RecordChecksum::of(encoded);
-            match index_record(record, checksum, &segment, &self.dropped, &self.queues, &tail.keys) {
+            match index_record(record, checksum, &segment, &self.dropped, &self.queues, |key| keys.push(key))
+            {
                 Indexed::Entry(queue, tags_code) => {
                     if let Some(unconfirmed) = &mut unconfirmed {
                         unconfirmed.push(
@@ -143,6 +145,7 @@ impl Store {
             segment.record_store_time(record.store_timestamp);
             tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
+        tail.keys.push_all(&keys);
         drop(unconfirmed);
 
         if let (n, Some(last)) = repeated {

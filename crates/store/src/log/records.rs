@@ -192,18 +192,23 @@ impl Store {
 /// Copies the leading records that are within `bytes`, which begin at the first one.
 fn copy_cached(bytes: &[u8], reading: &mut Reading<'_>) -> Result<(), ReadError> {
     let begin = reading.rest[0].physical;
-    let record_of =
-        |entry: &Entry| bytes.get(entry.physical.checked_sub(begin)? as usize..)?.get(..entry.size as usize);
+    let end = begin + bytes.len() as u64;
+    let is_within = |entry: &&Entry| entry.physical >= begin && entry.end() <= end;
 
-    // The cache never splits a record, so the first one is whole unless its entry is wrong.
-    record_of(&reading.rest[0]).ok_or_else(|| index_mismatch(begin))?;
-    while let [entry, ..] = reading.rest
-        && let Some(record) = record_of(entry)
-    {
-        check_entry(entry, record)?;
-        reading.out.extend_from_slice(record);
-        reading.advance(1);
+    let cached = &reading.rest[..reading.rest.iter().take_while(is_within).count()];
+    if cached.is_empty() {
+        // The cache never splits a record, so the first entry is wrong.
+        return Err(index_mismatch(begin));
     }
+
+    // Without copies between them, the checks wait for the memory together.
+    let from = |entry: &Entry| &bytes[(entry.physical - begin) as usize..];
+    cached.iter().try_for_each(|entry| check_entry(entry, &from(entry)[..entry.size as usize]))?;
+
+    for run in cached.chunk_by(|entry, next| entry.end() == next.physical) {
+        reading.out.extend_from_slice(&from(&run[0])[..run_len(run)]);
+    }
+    reading.advance(cached.len());
     Ok(())
 }
 
