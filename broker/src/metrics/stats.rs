@@ -265,8 +265,10 @@ fn traffic_between(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> T
         && let Some(queue) = store.queue(topic, id)
     {
         let sampled = messages.min(SIZE_SAMPLE);
-        // An estimate is not worth a disk read.
-        let _ = queue.entries(to - sampled, sampled as usize, false, &mut last);
+        if queue.entries(to - sampled, sampled as usize, false, &mut last).is_err() {
+            // An estimate is not worth a disk read, and the newest entry is the most likely to be in memory.
+            let _ = queue.entries(queue.next().saturating_sub(1), 1, false, &mut last);
+        }
     }
 
     let bytes: u64 = last.iter().map(|entry| u64::from(entry.size)).sum();

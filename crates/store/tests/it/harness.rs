@@ -53,6 +53,16 @@ pub fn fill(store: &Store, range: std::ops::Range<u64>) {
     }
 }
 
+/// Returns whether temporary files are on a file system without `RWF_NOWAIT`, such as the overlay of a container.
+fn reads_always_wait() -> bool {
+    use store::disk::{Create, Disk, real::RealDisk};
+
+    let dir = tempfile::tempdir().unwrap();
+    let file = RealDisk.open(&dir.path().join("probe"), Create::Fresh).unwrap();
+    file.write_at(&[1], 0).unwrap();
+    file.try_read_at(&mut [0], 0).is_err()
+}
+
 /// Returns all entries of a queue with their bodies. Asserts that the offsets are contiguous and that each record
 /// matches its entry.
 pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> {
@@ -65,8 +75,12 @@ pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> 
     let mut together = Vec::new();
     store.read_entries(&entries, true, &mut together).unwrap();
     let mut each = Vec::new();
-    store.read_entries(&entries, false, &mut each).unwrap();
-    assert_eq!(together, each, "waiting or not, the bytes are the same");
+    match store.read_entries(&entries, false, &mut each) {
+        Ok(()) => assert_eq!(together, each, "waiting or not, the bytes are the same"),
+        Err(error) => {
+            assert!(matches!(error, store::ReadError::WouldBlock) && reads_always_wait(), "{error}")
+        }
+    }
     let mut at = 0;
     let mut out = Vec::new();
     for e in entries {
