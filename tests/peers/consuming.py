@@ -28,7 +28,8 @@ class Clients:
         self.side, self.groups = side, itertools.count()
         libraries, driver, address, topic = side.driver()
         classes = side.compile(libraries, "Clients", driver)
-        command = [*side.java(classes, "512m"), *side.client_flags(), "Clients", driver, address, topic]
+        # The heap holds the pending sends and their retries if a side falls behind.
+        command = [*side.java(classes, "2g"), *side.client_flags(), "Clients", driver, address, topic]
         self.process = side.spawn("clients", side.client_cpus, command, stdout=subprocess.PIPE)
 
     def switch_to(self, side: Side) -> None:

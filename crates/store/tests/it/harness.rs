@@ -8,6 +8,7 @@ use std::path::Path;
 
 use protocol::message::{Decoded, NewRecord, decode};
 use store::disk::memory::MemoryDisk;
+use store::disk::real::RealDisk;
 use store::disk::{Create, Disk, read_all};
 use store::index::keys;
 use store::retention::RetentionPolicy;
@@ -55,8 +56,6 @@ pub fn fill(store: &Store, range: std::ops::Range<u64>) {
 
 /// Returns whether temporary files are on a file system without `RWF_NOWAIT`, such as the overlay of a container.
 fn reads_always_wait() -> bool {
-    use store::disk::{Create, Disk, real::RealDisk};
-
     let dir = tempfile::tempdir().unwrap();
     let file = RealDisk.open(&dir.path().join("probe"), Create::Fresh).unwrap();
     file.write_at(&[1], 0).unwrap();
@@ -78,7 +77,7 @@ pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> 
     match store.read_entries(&entries, false, &mut each) {
         Ok(()) => assert_eq!(together, each, "waiting or not, the bytes are the same"),
         Err(error) => {
-            assert!(matches!(error, store::ReadError::WouldBlock) && reads_always_wait(), "{error}")
+            assert!(matches!(error, ReadError::WouldBlock) && reads_always_wait(), "{error}")
         }
     }
     let mut at = 0;
