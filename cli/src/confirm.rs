@@ -2,9 +2,9 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use admin::format::one_line;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use client::format::one_line;
 
 use crate::output;
 

@@ -4,11 +4,11 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
-use client::admin::AdminError;
+use admin::AdminError;
+use admin::search::UnreachableGroup;
 use client::consumer::ConsumeError;
 use client::producer::SendError;
 use client::routes::RouteError;
-use client::search::UnreachableGroup;
 use client::{CallError, RequestError};
 use protocol::codes::ResponseCode;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::health::{Expected, missing_groups};
+use admin::health::{Expected, missing_groups};
 use client::routes::Routes;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{ArchiveRole, GroupState};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::admin::Admin;
+use admin::topics::Admin;
 use client::routes::{Route, RouteError, Routes};
 use tokio::time::{sleep, timeout};
 

@@ -8,8 +8,8 @@ use std::fmt::{Display, Write as _};
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use admin::format::{needs_escape, one_line};
 use clap::ValueEnum;
-use client::format::{needs_escape, one_line};
 use serde::Serialize;
 
 static STOPS_WHEN_CLOSED: AtomicBool = AtomicBool::new(false);

@@ -4,9 +4,9 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+pub use admin::owners::Kind;
+use admin::owners::Owners;
 use anyhow::Context;
-pub use client::owners::Kind;
-use client::owners::Owners;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::core::params::ListParams;
 use local::control::OWNERS_FILE;

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
+use admin::groups::TOOLS_GROUP;
+use admin::topics::{Admin, QueueBounds};
 use anyhow::{bail, ensure};
-use client::admin::{Admin, QueueBounds};
 use client::broker::{self, PullStatus};
 use client::consumer::ConsumeError;
-use client::groups::TOOLS_GROUP;
 use client::message::{ReceivedMessage, read_records};
 use client::routes::{RoutedQueue, Routes};
 use client::{Client, RequestError};

@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use client::format::one_line;
+use admin::format::one_line;
 use comfy_table::CellAlignment;
 use comfy_table::presets::NOTHING;
 

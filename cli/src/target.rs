@@ -1,8 +1,8 @@
 //! Selects what a command connects to: a name server, or a cluster in Kubernetes. All commands share these options.
 
+use admin::topics::Admin;
 use clap::Args;
 use client::Connections;
-use client::admin::Admin;
 use client::routes::Routes;
 
 use crate::credentials;

@@ -6,8 +6,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use client::format::parse_utc;
-pub use client::format::utc as format;
+use admin::format::parse_utc;
+pub use admin::format::utc as format;
 use jiff::Timestamp;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
@@ -35,7 +35,7 @@ impl Time {
     }
 
     fn describe(&self, flag: &str, now_ms: i64, local_offset_s: i32) -> String {
-        let distance = client::format::time(now_ms.saturating_sub(self.ms).saturating_abs());
+        let distance = admin::format::time(now_ms.saturating_sub(self.ms).saturating_abs());
         let distance = if self.ms > now_ms { format!("in {distance}") } else { format!("{distance} ago") };
         let mut lines = vec![format!("gantry: {flag} {} is {} ({distance})", self.text, format(self.ms))];
         if local_offset_s != 0 && self.lacks_zone() {

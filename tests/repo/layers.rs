@@ -19,6 +19,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("store", &["protocol"]),
     ("planner", &["manifest", "layout"]),
     ("client", &["protocol", "layout", "remoting"]),
+    ("admin", &["protocol", "client"]),
     ("replication", &["protocol", "tls", "remoting", "store"]),
     ("namesrv", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
@@ -43,8 +44,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("frontend", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
     ("proxy", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
-    ("members", &["protocol", "layout", "planner", "client"]),
-    ("console", &["protocol", "access", "remoting", "manifest", "planner", "client", "members", "daemon"]),
+    ("members", &["protocol", "layout", "planner", "client", "admin"]),
+    (
+        "console",
+        &["protocol", "access", "remoting", "manifest", "planner", "client", "admin", "members", "daemon"],
+    ),
     ("kubeconfig", &[]),
     ("operator", &["manifest", "planner", "client", "members", "daemon", "kubeconfig"]),
     (
@@ -63,7 +67,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "daemon",
         ],
     ),
-    ("bench", &["protocol", "tls", "client", "local"]),
+    ("bench", &["protocol", "tls", "client", "admin", "local"]),
     (
         "cli",
         &[
@@ -72,6 +76,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "protocol",
             "layout",
             "client",
+            "admin",
             "store",
             "members",
             "console",

@@ -7,7 +7,7 @@ use std::fs;
 use crate::layers::{root, rust_files, workspace};
 
 /// Crates that contain no server.
-const TOOLS: [&str; 5] = ["bench", "cli", "client", "testkit", "tests"];
+const TOOLS: [&str; 6] = ["admin", "bench", "cli", "client", "testkit", "tests"];
 
 const BARE_SPAWNS: [&str; 7] = [
     "tokio::spawn",

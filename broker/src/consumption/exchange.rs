@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use client::groups::is_system_group;
 use client::replica;
 use futures::future::join_all;
 use protocol::bodies::subscriptions::{StartTime, SubscriptionCursor, SubscriptionPage};
+use protocol::names::is_system_group;
 use tokio::time::sleep;
 use tracing::debug;
 

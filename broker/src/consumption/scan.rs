@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use client::groups::is_system_group;
 use protocol::names::RETRY_PREFIX;
+use protocol::names::is_system_group;
 use tokio::time::sleep;
 
 use super::deleted_unread;

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use client::groups::is_system_group;
 use daemon::metrics::{Families, Histogram};
 use protocol::bodies::heartbeat::ConsumeType;
 use protocol::codes::RequestCode;
+use protocol::names::is_system_group;
 use protocol::names::{DLQ_PREFIX, NOT_SENDABLE, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC};
 
 use super::consumer_lag::{ConsumerLag, Series};

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use client::groups::is_system_group;
 use daemon::metrics::Families;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::names::is_system_group;
 
 use super::losses::LossSeries;
 use crate::archive::cold;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use client::groups::unordered_warning;
+use client::topic_settings::unordered_warning;
 use parking_lot::Mutex;
 
 use crate::broker::Broker;

@@ -65,7 +65,7 @@ async fn remoting_group_on_a_fifo_topic_is_reported_once_unless_it_locks_queues(
     let at = |seconds| start + Duration::from_secs(seconds);
     assert_eq!(readers.scan(broker, at(0)), [""; 0]);
     broker.locks.lock("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
-    assert_eq!(readers.scan(broker, at(60)), [client::groups::unordered_warning("concurrent", "T")]);
+    assert_eq!(readers.scan(broker, at(60)), [client::topic_settings::unordered_warning("concurrent", "T")]);
     assert_eq!(readers.scan(broker, at(70)), [""; 0]);
     assert_eq!(
         ["concurrent", "orderly"].map(|group| readers.contains(broker, group, "T", at(70))),

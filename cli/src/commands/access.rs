@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use admin::broker_groups::broker_groups;
 use anyhow::Context;
 use clap::{ArgGroup, Args, Subcommand};
 use client::broker::TIMEOUT;
-use client::broker_groups::broker_groups;
 use client::routes::Routes;
 use client::{Client, RequestError, Secret, users};
 use manifest::documents::{check_action, check_resource, check_source, plain_acl};

@@ -1,9 +1,9 @@
 //! `gantry archive`: shows, verifies and deletes an archive.
 
+use admin::format::{self, count};
 use anyhow::{bail, ensure};
 use archive::{Group, removal, verify};
 use clap::{Args, Subcommand};
-use client::format::{self, count};
 use serde_json::json;
 
 use crate::confirm::Confirm;

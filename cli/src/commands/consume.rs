@@ -3,12 +3,12 @@
 
 use std::io;
 
+use admin::format::count;
+use admin::groups::TOOLS_GROUP;
+use admin::record::Record;
 use clap::{Args, ValueEnum};
 use client::consumer::{Consumer, ConsumerOptions, Start};
-use client::format::count;
-use client::groups::TOOLS_GROUP;
 use client::message::ReceivedMessage;
-use client::record::Record;
 use client::routes::Routes;
 use indicatif::{ProgressBar, ProgressStyle};
 use protocol::properties::names;
@@ -242,7 +242,7 @@ fn progress(messages: u64) -> ProgressBar {
 
 fn text(message: &ReceivedMessage) -> String {
     let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
-    let name = client::mqtt::name(message).map(|name| format!("  mqtt={name}")).unwrap_or_default();
+    let name = admin::mqtt::name(message).map(|name| format!("  mqtt={name}")).unwrap_or_default();
     let tag = message.tag().map(|tag| format!("  tag={tag}")).unwrap_or_default();
     let keys = message.property(names::KEYS).map(|keys| format!("  keys={keys}")).unwrap_or_default();
     let stored = time::format(message.store_timestamp);

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use admin::AdminError;
+use admin::search::Search;
+use admin::topics::Admin;
 use clap::{Args, Subcommand};
-use client::admin::{Admin, AdminError};
 use client::message::ReceivedMessage;
 use client::resend::{copy_id, original_topic};
 use client::routes::{RouteError, Routes};
-use client::search::Search;
 use protocol::names::{DLQ_PREFIX, dlq_topic};
 use protocol::properties::names;
 use serde_json::json;

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use admin::format;
+use admin::groups::members::Members;
+use admin::groups::reset::{ResetRequest, ResetTarget};
+use admin::groups::{GroupDescription, Groups, Position, is_system_group};
 use clap::{Args, Subcommand};
-use client::format;
-use client::groups::members::Members;
-use client::groups::reset::{ResetRequest, ResetTarget};
-use client::groups::{GroupDescription, Groups, Position, is_system_group, unordered_warning};
+use client::topic_settings::unordered_warning;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::subscriptions::LossCount;

@@ -1,14 +1,15 @@
 //! `gantry message`: finds individual messages, shows their consumption state, and resends them.
 
+use admin::origin::check;
+use admin::resend_source::{unverified, verify};
+use admin::search::Search;
+use admin::tracks::{self, State, Track};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use client::message::{Message, ReceivedMessage};
 use client::producer::{Producer, ProducerOptions};
-use client::resend::{check, is_in_internal_topic, original_topic, to_new_message};
-use client::resend_source::{unverified, verify};
+use client::resend::{is_in_internal_topic, original_topic, to_new_message};
 use client::routes::Routes;
-use client::search::Search;
-use client::tracks::{self, State, Track};
 use serde_json::json;
 
 use crate::expected::warn_if_partial;

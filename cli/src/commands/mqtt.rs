@@ -1,10 +1,10 @@
 //! `gantry mqtt`: shows and deletes MQTT sessions and retained messages.
 
+use admin::broker_groups::broker_groups;
+use admin::format::bytes;
+use admin::mqtt::{Home, HomeError, find_home, status_json};
 use anyhow::{bail, ensure};
 use clap::{Args, Subcommand};
-use client::broker_groups::broker_groups;
-use client::format::bytes;
-use client::mqtt::{Home, HomeError, find_home, status_json};
 
 use crate::expected::unregistered_groups;
 use crate::output::{self, Format};

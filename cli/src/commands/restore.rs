@@ -6,10 +6,10 @@ mod jobs;
 mod removed;
 mod stranded;
 
+use admin::broker_groups::{BrokerGroup, broker_groups_with_masters};
+use admin::format::count;
 use anyhow::{bail, ensure};
 use clap::{Args, Subcommand};
-use client::broker_groups::{BrokerGroup, broker_groups_with_masters};
-use client::format::count;
 use client::routes::Routes;
 use protocol::bodies::topic_restore::{ALL_TOPICS, ArchiveGap, RESTORING, RestoreState};
 use protocol::codes::ResponseCode;

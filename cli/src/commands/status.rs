@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use admin::format;
+use admin::health::{Expected, NO_BROKERS, Row, Status, assess, observe};
 use clap::Args;
-use client::health::{Expected, NO_BROKERS, Row, Status, assess, observe};
+use client::Connections;
 use client::routes::Routes;
-use client::{Connections, format};
 use manifest::cluster::status::ArchiveRole;
 
 use crate::exit::{Failure, ensure_healthy, format_error, print_error};

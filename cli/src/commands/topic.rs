@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::AdminError;
+use admin::format::count;
+pub use admin::system_topics::is_system_topic;
+use admin::topics::{Admin, QueueBounds, Scope};
 use clap::{Args, Subcommand};
-use client::admin::{Admin, AdminError, QueueBounds, Scope};
-use client::format::count;
 use client::routes::{Route, RouteError, Routes};
-pub use client::system_topics::is_system_topic;
 use client::topic_settings::{message_type, permission, without_list_state};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig};
 use serde_json::json;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use admin::format;
+use admin::transactions::{DiscardedTransaction, Open, Transactions};
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use client::format;
 use client::now_ms;
-use client::transactions::{DiscardedTransaction, Open, Transactions};
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactionsOfGroup};
 use protocol::properties::names;
 use serde_json::{Value, json};

@@ -7,10 +7,10 @@ use std::sync::mpsc::{self, SyncSender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use admin::health::{Row, evaluate, observe};
 use anyhow::Context;
 use clap::Args;
 use client::Connections;
-use client::health::{Row, evaluate, observe};
 use client::routes::Routes;
 use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::versions::CURRENT;

@@ -324,7 +324,7 @@ pub async fn ha_status(client: &Client) -> Result<HaRuntimeInfo, RequestError> {
 }
 
 /// Sends a request to a broker and decodes the JSON body of its response.
-pub(crate) async fn body<T: JsonBody>(
+pub async fn body<T: JsonBody>(
     client: &Client,
     code: RequestCode,
     header: &impl EncodeExt,
@@ -337,7 +337,7 @@ fn bound<'a>(queue: Queue<'a>) -> QueueBound<'a> {
 }
 
 /// Sends a request to a broker and checks that it succeeds.
-pub(crate) async fn call_ok(
+pub async fn call_ok(
     client: &Client,
     code: RequestCode,
     header: &impl EncodeExt,

@@ -14,7 +14,7 @@ use crate::Connections;
 use crate::error::{Call, RequestError};
 
 /// Short, because a firewall may keep clients away from the controllers.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
+pub const TIMEOUT: Duration = Duration::from_secs(1);
 /// The runtime statistic and the setting in which a broker lists its controllers.
 pub const ADDRESSES: &str = "controllerAddr";
 

@@ -52,10 +52,7 @@ impl RequestError {
 }
 
 /// Maps the error response with this code to `None`.
-pub(crate) fn none_on<T>(
-    code: ResponseCode,
-    result: Result<T, RequestError>,
-) -> Result<Option<T>, RequestError> {
+pub fn none_on<T>(code: ResponseCode, result: Result<T, RequestError>) -> Result<Option<T>, RequestError> {
     match result {
         Err(error) if error.response_code() == Some(code) => Ok(None),
         other => other.map(Some),
@@ -63,7 +60,7 @@ pub(crate) fn none_on<T>(
 }
 
 /// A request to one server. Its errors name both the request and the server.
-pub(crate) struct Call<'a> {
+pub struct Call<'a> {
     pub client: &'a Client,
     pub code: RequestCode,
     pub timeout: Duration,

@@ -1,4 +1,4 @@
-//! Mock server for this crate's tests that responds through a closure.
+//! Mock server for tests that responds through a closure.
 
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
 use protocol::codes::ResponseCode;

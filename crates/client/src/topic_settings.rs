@@ -59,7 +59,7 @@ pub struct TopicUpdate {
 impl TopicUpdate {
     /// Returns the config to apply on one broker. `template` is the topic's config on another broker. `last_used` is
     /// the highest queue id with messages, which stays readable when the queue count shrinks.
-    pub(crate) fn config(
+    pub fn config(
         &self,
         before: Option<&TopicConfig>,
         template: Option<&TopicConfig>,
@@ -93,6 +93,14 @@ pub const RESERVE_TIME: &str = "reserve.time";
 /// Returns a topic's own retention. As in RocketMQ, -1 and 0 mean the default.
 pub fn retention_hours(config: &TopicConfig) -> Option<i64> {
     config.attributes.get(RESERVE_TIME)?.parse().ok().filter(|hours| *hours > 0)
+}
+
+/// Returns the warning for a group that reads a FIFO topic without keeping its order.
+pub fn unordered_warning(group: &str, topic: &str) -> String {
+    format!(
+        "group {group} does not read the FIFO topic {topic} in order; for gRPC consumers run gantry group create \
+         {group} --orderly true, for remoting consumers use an orderly listener"
+    )
 }
 
 #[cfg(test)]

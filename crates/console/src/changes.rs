@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use client::broker_groups::{BrokerGroup, without_master};
+use admin::broker_groups::{BrokerGroup, without_master};
 use futures::future::LocalBoxFuture;
 use hyper::StatusCode;
 use protocol::names::illegal_character;
@@ -218,8 +218,8 @@ fn name(ctx: &RequestContext, field: &str, max_len: usize) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use admin::AdminError;
     use client::CallError;
-    use client::admin::AdminError;
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! Diagnoses why a consumer group lags or fails, and suggests a remedy. Does no I/O.
 
-use client::groups::members::Members;
-use client::groups::rates::Rates;
-use client::groups::{GroupDescription, Position};
+use admin::groups::members::Members;
+use admin::groups::rates::Rates;
+use admin::groups::{GroupDescription, Position};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::names::RETRY_PREFIX;
@@ -214,7 +214,7 @@ pub fn assigned_consumer<'a>(members: &'a Members, at: &Position) -> Option<&'a 
 
 #[cfg(test)]
 mod tests {
-    use client::groups::members::{Member, RunningInfo};
+    use admin::groups::members::{Member, RunningInfo};
 
     use super::*;
 

@@ -7,9 +7,9 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use admin::record::Record;
 use bytes::Bytes;
 use client::message::ReceivedMessage;
-use client::record::Record;
 use futures::channel::mpsc;
 use futures::stream::{self, LocalBoxStream};
 use futures::{SinkExt, StreamExt};
@@ -138,7 +138,7 @@ fn abort_on_problem(chunks: LocalBoxStream<'static, Result<Bytes>>) -> Chunks {
 
 #[cfg(test)]
 mod tests {
-    use client::record::Import;
+    use admin::record::Import;
 
     use super::*;
     use crate::text::Text;

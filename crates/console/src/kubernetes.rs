@@ -1,6 +1,6 @@
 //! The console's interface to Kubernetes. The CLI provides the implementation, so this crate needs no API client.
 
-use client::health::Expected;
+use admin::health::Expected;
 use futures::future::LocalBoxFuture;
 use manifest::cluster::ClusterStatus;
 use planner::explain::Explanation;

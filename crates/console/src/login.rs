@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use admin::broker_groups::{BrokerGroup, broker_groups};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use client::broker_groups::{BrokerGroup, broker_groups};
 use client::routes::Routes;
 use client::{Credentials, broker};
 use hyper::StatusCode;

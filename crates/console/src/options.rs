@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use client::health::Expected;
+use admin::health::Expected;
 use client::routes::Routes;
 use futures::future::LocalBoxFuture;
 use manifest::cluster::ClusterStatus;

@@ -6,8 +6,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::admin::Admin;
-use client::broker_groups::{self, BrokerGroup};
+use admin::broker_groups::{self, BrokerGroup};
+use admin::topics::Admin;
 use client::now_ms;
 use client::routes::Routes;
 use client::{Connections, Credentials};

@@ -4,8 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use admin::health::Row;
 use client::controllers::Role;
-use client::health::Row;
 use manifest::cluster::status::{GroupStatus, LastFailover};
 use manifest::cluster::{ClusterStatus, Stateless};
 use manifest::units::parse_duration;

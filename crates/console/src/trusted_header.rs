@@ -4,8 +4,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use admin::broker_groups::broker_groups;
 use client::broker::TIMEOUT;
-use client::broker_groups::broker_groups;
 use client::routes::Routes;
 use client::{Credentials, users};
 use hyper::HeaderMap;

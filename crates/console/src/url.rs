@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use client::format::{parse_utc, utc};
+use admin::format::{parse_utc, utc};
 use jiff::fmt::temporal::Pieces;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 

@@ -1,6 +1,6 @@
 //! HTML components and value formatting shared by the pages.
 
-use client::format;
+use admin::format;
 use client::now_ms;
 use maud::{Markup, Render, html};
 

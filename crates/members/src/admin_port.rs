@@ -7,8 +7,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::format::error_chain;
 use client::admin_status::{self, AdminStatus};
-use client::format::error_chain;
 use client::tls::Connector;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
@@ -283,7 +283,7 @@ mod tests {
     /// The list is duplicated because the two crates share no dependency that could hold it.
     #[test]
     fn operator_and_gantry_status_agree_on_advisory_warnings() {
-        assert_eq!(planner::faults::ADVISORY, client::health::ADVISORY);
+        assert_eq!(planner::faults::ADVISORY, admin::health::ADVISORY);
     }
 
     #[tokio::test]

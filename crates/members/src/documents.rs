@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use admin::groups;
 use client::broker::{self, TIMEOUT};
-use client::{Client, Connections, RequestError, groups, namesrv, replica, survey, users};
+use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};

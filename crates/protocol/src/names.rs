@@ -56,6 +56,14 @@ pub const SYSTEM_GROUPS: [&str; 8] = [
     HALF_READER,
 ];
 
+/// Name prefix of the brokers' internal consumer groups.
+const SYSTEM_GROUP_PREFIX: &str = "CID_RMQ_SYS_";
+
+/// Returns whether a group is internal to the brokers.
+pub fn is_system_group(group: &str) -> bool {
+    SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_GROUP_PREFIX)
+}
+
 /// Topics to which clients may not send.
 pub const NOT_SENDABLE: [&str; 11] = [
     TIMER_TOPIC,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use client::broker_groups::{BrokerGroup, broker_groups};
+use admin::broker_groups::{BrokerGroup, broker_groups};
 use client::routes::Routes;
 use manifest::documents::{Document, Documents, PlacementType, Spec};
 use members::documents::{Session, Target};

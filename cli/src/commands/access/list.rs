@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use admin::broker_groups::{broker_groups, without_master};
 use client::broker::TIMEOUT;
-use client::broker_groups::{broker_groups, without_master};
 use client::routes::Routes;
 use client::{Client, RequestError, users};
 use protocol::bodies::acl;

@@ -1,8 +1,8 @@
 //! `gantry access quota`: shows and changes the quotas of one user.
 
+use admin::broker_groups::broker_groups;
 use clap::Args;
 use client::broker::TIMEOUT;
-use client::broker_groups::broker_groups;
 use client::users;
 use manifest::cluster::{Quota, QuotaValues};
 use manifest::units::parse_quantity;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use admin::broker_groups::broker_groups;
+use admin::format;
 use anyhow::ensure;
 use archive::inventory::Items;
 use archive::survey::Survey;
 use archive::target::format_time;
 use archive::{Archive, Group, keys, stranded};
-use client::broker_groups::broker_groups;
-use client::format;
 use protocol::bodies::archive::{ArchiveKey, ArchiveReason, ArchiveStatus, Undeleted};
 use serde::Serialize;
 use serde_json::json;
@@ -51,7 +51,7 @@ pub async fn of_cluster(target: &target::Arguments, format: Format) -> anyhow::R
     let routes = target.routes_of_cluster().await?;
     warn_if_partial(target, &routes).await;
     let (groups, mut rows, mut has_archive) = (broker_groups(&routes).await?, Vec::new(), false);
-    name_server::warn_without_master(client::broker_groups::without_master(&groups));
+    name_server::warn_without_master(admin::broker_groups::without_master(&groups));
     for group in &groups {
         let ask = async |client| client::archive::status(&client).await;
         let status = group.call(routes.connections(), "read the archive's status", ask).await;

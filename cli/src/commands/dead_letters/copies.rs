@@ -1,10 +1,10 @@
 //! Detects whether a dead letter was resent. The copy gets a unique key derived from the dead letter's position in the
 //! commit log, so the brokers can be queried for it and no separate state is needed.
 
+use admin::parallel::spawn_all;
+use admin::search::Search;
 use client::message::ReceivedMessage;
-use client::parallel::spawn_all;
 use client::resend::{copy_id, original_topic};
-use client::search::Search;
 
 /// Returns for each dead letter whether it was resent.
 ///

@@ -1,8 +1,8 @@
 //! `gantry group clients`: lists connected consumers. Warns about inconsistent subscriptions, because brokers apply the
 //! latest one to the whole consumer group and the other consumers miss messages.
 
-use client::groups::Groups;
-use client::groups::members::{Member, Members, RunningInfo};
+use admin::groups::Groups;
+use admin::groups::members::{Member, Members, RunningInfo};
 use protocol::bodies::heartbeat::{ConsumeType, MessageModel};
 use serde_json::json;
 

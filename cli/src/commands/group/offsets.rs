@@ -1,10 +1,10 @@
 //! `gantry group reset`, `skip` and `copy`: prints the planned offset changes, then applies them.
 
+use admin::format::count;
+use admin::groups::Groups;
+use admin::groups::reset::{Plan, ResetError, ResetRequest, ResetTarget};
 use anyhow::{anyhow, bail};
 use clap::Args;
-use client::format::count;
-use client::groups::Groups;
-use client::groups::reset::{Plan, ResetError, ResetRequest, ResetTarget};
 use client::routes::Routes;
 use serde_json::json;
 
@@ -165,8 +165,8 @@ fn outcome(group: &str, plan: &Plan, dry_run: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use client::groups::Position;
-    use client::groups::reset::OffsetChange;
+    use admin::groups::Position;
+    use admin::groups::reset::OffsetChange;
 
     use super::*;
 

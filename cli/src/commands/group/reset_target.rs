@@ -1,6 +1,6 @@
 //! Parses the target of an offset reset (`--to`).
 
-use client::groups::reset::ResetTarget;
+use admin::groups::reset::ResetTarget;
 
 use crate::time::{self, Time};
 

@@ -1,10 +1,10 @@
 //! `gantry group create` and `gantry group delete`.
 
+use admin::format::count;
+use admin::groups::{Groups, Position};
+use admin::guards::{GuardError, check_group_name, group_deletion};
 use anyhow::{anyhow, ensure};
 use clap::{Args, ValueEnum};
-use client::format::count;
-use client::groups::{Groups, Position};
-use client::guards::{GuardError, check_group_name, group_deletion};
 use client::routes::Routes;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;

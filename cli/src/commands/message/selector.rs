@@ -2,11 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use admin::search::{KeyQuery, Search, SearchKey, SearchResult};
+use admin::topics::Admin;
 use clap::Args;
-use client::admin::Admin;
 use client::message::ReceivedMessage;
 use client::routes::Routes;
-use client::search::{KeyQuery, Search, SearchKey, SearchResult};
 use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 

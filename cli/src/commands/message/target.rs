@@ -1,6 +1,6 @@
 //! Validates the destination of a resent message: it must be an existing user topic.
 
-use client::admin::Admin;
+use admin::topics::Admin;
 use client::routes::Routes;
 use protocol::bodies::cluster_info::ClusterInfo;
 

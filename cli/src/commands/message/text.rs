@@ -1,9 +1,9 @@
 //! Formats a message as text or JSON. No I/O.
 
-use client::format::times;
+use admin::format::times;
+pub use admin::origin::describe_origin;
+use admin::record::Record;
 use client::message::ReceivedMessage;
-use client::record::Record;
-pub use client::resend::describe_origin;
 use client::resend::original_topic;
 use protocol::properties::names;
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use client::groups::requests::running_info;
+use admin::groups::requests::running_info;
 use client::{Client, RequestError, survey};
 use members::{QueryError, try_join_limited};
 use protocol::bodies::heartbeat::MessageModel;

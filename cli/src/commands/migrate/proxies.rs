@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use admin::groups::TOOLS_GROUP;
 use client::broker::{self, Queue, TIMEOUT};
-use client::groups::TOOLS_GROUP;
 use client::message::read_records;
 use client::{Client, Connections, RequestError, survey};
 use protocol::requests::PullMessage;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::admin::Admin;
+use admin::topics::Admin;
 use client::routes::Routes;
 use client::{broker, replica};
 

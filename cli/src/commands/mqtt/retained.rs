@@ -1,12 +1,12 @@
 //! `gantry mqtt retained`: lists or deletes retained messages.
 
+use admin::format::{self, count};
+use admin::mqtt::{self, Home, MAX_PAGE};
+use admin::record::Record;
 use anyhow::{Context, ensure};
 use clap::Args;
-use client::format::{self, count};
 use client::message::ReceivedMessage;
-use client::mqtt::{self, Home, MAX_PAGE};
 use client::now_ms;
-use client::record::Record;
 use serde_json::json;
 
 use crate::commands::consume::body_text;

@@ -1,9 +1,9 @@
 //! `gantry mqtt sessions` and `gantry mqtt session`.
 
+use admin::format::{self, count};
+use admin::mqtt::{Home, session_expires_ms, session_json, state_json};
 use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
-use client::format::{self, count};
-use client::mqtt::{Home, session_expires_ms, session_json, state_json};
 use client::now_ms;
 use protocol::mqtt::{SessionKey, SessionState, SessionSummary};
 use serde_json::json;
@@ -161,7 +161,7 @@ fn print_tables(state: &SessionState) -> std::io::Result<()> {
         let mut table = table(["PACKET IN FLIGHT", "QOS", "AWAITS", "BROKER", "LOG POSITION"], 4);
         for it in &state.in_flight {
             let (awaits, offset) =
-                (client::mqtt::awaited_packet(it).to_owned(), it.location.offset.to_string());
+                (admin::mqtt::awaited_packet(it).to_owned(), it.location.offset.to_string());
             table.add_row([it.packet_id.to_string(), it.qos.to_string(), awaits, it.broker.clone(), offset]);
         }
         output::lines(&format!("\n{table}"))?;

@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::path::Path;
 
+use admin::record::{Import, Imported};
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::ValueEnum;
 use client::message::{MAX_DECOMPRESSED_BYTES, Message, unique_key};
-use client::record::{Import, Imported};
 use protocol::frame::MAX_FRAME;
 use tokio::sync::mpsc;
 
@@ -244,7 +244,7 @@ fn without_framing(line: &[u8]) -> &[u8] {
 }
 
 fn too_large(limit: usize) -> String {
-    let limit = client::format::bytes(limit as i64);
+    let limit = admin::format::bytes(limit as i64);
     format!("more than {limit} is too large for one message; a broker's maxMessageSize is 4 MiB by default")
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Instant;
 
+use admin::format::count;
 use client::broker::Durability;
-use client::format::count;
 use client::producer::{Receipt, SendError};
 use client::{CallError, RequestError};
 use indicatif::{ProgressBar, ProgressStyle};

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use admin::parallel::spawn_all;
 use anyhow::bail;
 use client::broker::SendResult;
-use client::parallel::spawn_all;
 use client::producer::{Producer, Receipt, SendError, Target, position_of, sharding_key};
 use client::routes::RoutedQueue;
 use protocol::codes::ResponseCode;

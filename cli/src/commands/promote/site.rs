@@ -1,7 +1,7 @@
 //! Decides from a cluster's spec and status whether it can be promoted or can rejoin, and what that costs. Does no I/O.
 
+use admin::format;
 use anyhow::{Context, bail};
-use client::format;
 use manifest::cluster::Archive;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
 use planner::observed::{ArchiveReason, ObservedCluster};

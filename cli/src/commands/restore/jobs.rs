@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use admin::AdminError;
+use admin::broker_groups::{BrokerGroup, broker_groups};
+use admin::format::count;
 use anyhow::{Context, ensure};
-use client::admin::AdminError;
-use client::broker_groups::{BrokerGroup, broker_groups};
-use client::format::count;
 use client::routes::Routes;
 use protocol::bodies::topic_restore::{RestoreState, RestoreTask, TopicRestore};
 use protocol::codes::ResponseCode;

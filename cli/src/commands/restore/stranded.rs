@@ -1,7 +1,7 @@
 //! `gantry restore --stranded`: lists, sends or discards the stranded messages of all topics and broker groups.
 
+use admin::format::count;
 use anyhow::{Context, ensure};
-use client::format::count;
 use protocol::bodies::topic_restore::{ALL_TOPICS, RestoreState, RestoreTask, StrandedAction, TopicRestore};
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! The archive in `gantry status`, as the operator or `gantry up` reports it.
 
-use client::format;
-use client::health::Row;
+use admin::format;
+use admin::health::Row;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus};
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use client::format;
+use admin::format;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{Condition, GroupStatus, MemberStatus};
 use planner::Timestamp;

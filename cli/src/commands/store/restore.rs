@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use admin::format;
 use anyhow::{Context, bail};
 use archive::census::Census;
 use archive::membership::Presence;
 use archive::{Group, Journal, target};
 use clap::Args;
-use client::format;
 use serde_json::json;
 
 use crate::output::{self, Format};

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use admin::broker_groups::broker_groups_with_masters;
+use admin::format::count;
+use admin::guards::{TopicRisk, topic_change};
+use admin::topics::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
 use anyhow::Context;
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use client::admin::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
-use client::broker_groups::broker_groups_with_masters;
-use client::format::count;
-use client::guards::{TopicRisk, topic_change};
 use client::routes::{Route, Routes};
 use client::topic_settings::{
     MESSAGE_TYPES, PERMISSIONS, RESERVE_TIME, list_state, message_type, permission, without_list_state,
@@ -264,7 +264,7 @@ fn topic_name(text: &str) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use client::admin::DEFAULT_QUEUES;
+    use admin::topics::DEFAULT_QUEUES;
 
     use super::*;
 

@@ -1,9 +1,10 @@
 //! `gantry topic delete`: shows what would be lost, then deletes the topic.
 
+use admin::AdminError;
+use admin::format::count;
+use admin::guards::{TopicDeletion, topic_deletion};
+use admin::topics::Admin;
 use anyhow::bail;
-use client::admin::{Admin, AdminError};
-use client::format::count;
-use client::guards::{TopicDeletion, topic_deletion};
 use client::routes::{RouteError, Routes};
 use serde_json::json;
 

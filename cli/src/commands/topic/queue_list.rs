@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use client::admin::{Admin, find_topic};
-use client::broker_groups::BrokerGroup;
+use admin::broker_groups::BrokerGroup;
+use admin::topics::{Admin, find_topic};
 use client::queue_layouts;
 use client::routes::{Route, Routes};
 use client::topic_settings::list_state;

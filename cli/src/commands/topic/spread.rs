@@ -1,10 +1,10 @@
 //! `gantry topic spread`: asks the operator or `gantry up` to use all broker groups for an ordered topic.
 
+use admin::broker_groups::{BrokerGroup, broker_groups_with_masters};
+use admin::topics::Admin;
 use anyhow::bail;
 use clap::Args;
-use client::admin::Admin;
 use client::broker;
-use client::broker_groups::{BrokerGroup, broker_groups_with_masters};
 use client::routes::Routes;
 use client::topic_settings::{is_placed_on, list_state};
 use layout::Attributes;

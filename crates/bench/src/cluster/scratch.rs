@@ -3,11 +3,12 @@
 
 use std::time::{Duration, Instant};
 
+use admin::AdminError;
+use admin::broker_groups::{broker_groups, without_master};
+use admin::groups::Groups;
+use admin::topics::{Admin, Scope, TopicUpdate};
 use anyhow::{Result, ensure};
 use client::ClientOptions;
-use client::admin::{Admin, AdminError, Scope, TopicUpdate};
-use client::broker_groups::{broker_groups, without_master};
-use client::groups::Groups;
 use client::routes::Routes;
 use tokio::time::sleep;
 

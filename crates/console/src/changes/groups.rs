@@ -1,8 +1,8 @@
 //! Creating, changing and deleting a consumer group on all masters.
 
-use client::broker_groups::BrokerGroup;
-use client::groups::requests;
-use client::guards::{self, GuardError};
+use admin::broker_groups::BrokerGroup;
+use admin::groups::requests;
+use admin::guards::{self, GuardError};
 use client::{Client, RequestError, broker, replica, survey};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::ResponseCode;

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::format;
+use admin::origin::check;
+use admin::resend_source::{unverified, verify};
+use admin::resend_to_group::{ResendError, resend_to_group};
+use admin::search::Search;
 use client::broker::Durability;
-use client::format;
 use client::message::{Message, ReceivedMessage, unique_key};
 use client::producer::{Producer, ProducerOptions};
-use client::resend::{check, copy_id, to_new_message};
-use client::resend_source::{unverified, verify};
-use client::resend_to_group::{ResendError, resend_to_group};
-use client::search::Search;
+use client::resend::{copy_id, to_new_message};
 use protocol::names::{DLQ_PREFIX, MAX_GROUP, SCHEDULE_TOPIC, TIMER_TOPIC, dlq_topic};
 use protocol::requests::ResendDeadLetter;
 

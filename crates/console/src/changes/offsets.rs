@@ -1,10 +1,10 @@
 //! Changes to a consumer group's offsets: reset them, or copy them from another group.
 
+use admin::groups::Groups;
+use admin::groups::requests::{self, Target};
+use admin::groups::reset::{OffsetChange, Plan, ResetRequest, ResetTarget};
+use admin::guards::check_reset_time;
 use client::broker::{Queue, commit_offset};
-use client::groups::Groups;
-use client::groups::requests::{self, Target};
-use client::groups::reset::{OffsetChange, Plan, ResetRequest, ResetTarget};
-use client::guards::check_reset_time;
 use client::now_ms;
 use protocol::codes::ResponseCode;
 use protocol::names::MAX_GROUP;

@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 
-use client::owners::{Kind, Owners};
+use admin::owners::{Kind, Owners};
 
 use crate::context::RequestContext;
 use crate::problem::{Problem, Result};

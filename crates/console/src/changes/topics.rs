@@ -1,8 +1,8 @@
 //! Creating, changing and deleting a topic on all masters.
 
-use client::admin::{DEFAULT_QUEUES, find_topic};
-use client::guards::{self, TopicRisk};
-use client::system_topics::is_system_topic;
+use admin::guards::{self, TopicRisk};
+use admin::system_topics::is_system_topic;
+use admin::topics::{DEFAULT_QUEUES, find_topic};
 use client::topic_settings::is_placed_on;
 pub use client::topic_settings::{PERMISSIONS, permission};
 use client::{broker, namesrv};

@@ -1,6 +1,6 @@
 //! The page of the archive: to which times each broker group can be restored, and what is wrong.
 
-use client::format;
+use admin::format;
 use maud::{Markup, html};
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! The page of all brokers and other components, and the page of one broker with its producers and settings.
 
-use client::format;
-use client::health::Row;
+use admin::format;
+use admin::health::Row;
 use maud::{Markup, html};
 use protocol::bodies::route::MASTER_ID;
 use serde::Serialize;

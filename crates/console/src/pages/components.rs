@@ -1,6 +1,7 @@
 //! Page sections for the servers besides brokers, and for failovers.
 
-use client::{format, now_ms};
+use admin::format;
+use client::now_ms;
 use maud::{Markup, html};
 
 use crate::text::{Text, t};

@@ -1,6 +1,6 @@
 //! The list of consumer groups that have dead letters, and the dead letters of one group.
 
-use client::search::Search;
+use admin::search::Search;
 use maud::{Markup, html};
 use protocol::names::{DLQ_PREFIX, dlq_topic};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Page sections that show a consumer group's settings, and the forms that create and change them.
 
-use client::groups::{GroupDescription, is_system_group};
+use admin::groups::{GroupDescription, is_system_group};
 use maud::{Markup, html};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use client::groups::members::{Member, Members};
-use client::groups::rates::Rates;
-use client::groups::{GroupDescription, Position, is_system_group};
+use admin::groups::members::{Member, Members};
+use admin::groups::rates::Rates;
+use admin::groups::{GroupDescription, Position, is_system_group};
 use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use client::format;
-use client::resend::describe_origin;
-use client::tracks::{State, Track};
+use admin::format;
+use admin::origin::describe_origin;
+use admin::tracks::{State, Track};
 use maud::{Markup, html};
 use protocol::properties::names;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! The search page. Finds messages by id, key, time, text or queue position, and topics and groups by name.
 
-use client::format;
+use admin::format;
 use maud::{Markup, html};
 use serde_json::json;
 

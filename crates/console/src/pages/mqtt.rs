@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use client::format::bytes;
-use client::mqtt::{self, Home, session_json};
+use admin::format::bytes;
+use admin::mqtt::{self, Home, session_json};
 use maud::{Markup, html};
 use protocol::mqtt::{SessionKey, SessionSummary};
 use serde_json::{Value, json};

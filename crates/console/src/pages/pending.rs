@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use client::transactions::{DiscardedTransaction, Open};
+use admin::transactions::{DiscardedTransaction, Open};
 use maud::{Markup, html};
 use protocol::bodies::open_transactions::OpenTransaction;
 use protocol::names::{CHECK_MAX_TIME_TOPIC, TIMER_TOPIC};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::admin::DEFAULT_QUEUES;
-use client::system_topics::is_system_topic;
+use admin::system_topics::is_system_topic;
+use admin::topics::DEFAULT_QUEUES;
 use client::topic_settings::{list_state, without_list_state};
 use maud::{Markup, html};
 use serde_json::json;

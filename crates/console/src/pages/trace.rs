@@ -1,7 +1,7 @@
 //! The section of a message's page that shows its trace.
 
-use client::format;
-use client::trace::{Event, Outcome, Step};
+use admin::format;
+use admin::trace::{Event, Outcome, Step};
 use maud::{Markup, html};
 use protocol::names::TRACE_TOPIC;
 use serde_json::{Value, json};

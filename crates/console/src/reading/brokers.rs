@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use client::broker_groups::BrokerGroup;
-use client::health::{Status, assess, observe};
+use admin::broker_groups::BrokerGroup;
+use admin::health::{Status, assess, observe};
 use client::now_ms;
 use client::{replica, survey};
 use futures::future::join_all;

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
+use admin::broker_groups::BrokerGroup;
+use admin::groups::TOOLS_GROUP;
 use client::broker::{self, PullResult, Queue, TIMEOUT};
-use client::broker_groups::BrokerGroup;
-use client::groups::TOOLS_GROUP;
 use client::message::{ReceivedMessage, each_record};
 use client::now_ms;
 use protocol::requests::PullMessage;

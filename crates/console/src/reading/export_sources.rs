@@ -1,7 +1,7 @@
 //! Chooses the brokers that an export reads, and rejects the export if they may lack some of its messages.
 
-use client::broker_groups::BrokerGroup;
-use client::health::missing_groups;
+use admin::broker_groups::BrokerGroup;
+use admin::health::missing_groups;
 use client::now_ms;
 
 use super::Reader;

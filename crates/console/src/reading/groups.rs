@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use client::groups::members::Members;
-use client::groups::rates::Rates;
-use client::groups::requests::consume_stats;
-use client::groups::{GroupDescription, GroupWarnings, Groups, is_system_group};
+use admin::groups::members::Members;
+use admin::groups::rates::Rates;
+use admin::groups::requests::consume_stats;
+use admin::groups::{GroupDescription, GroupWarnings, Groups, is_system_group};
 use client::replica;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;

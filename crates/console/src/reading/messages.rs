@@ -4,11 +4,11 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use client::broker_groups::BrokerGroup;
+use admin::broker_groups::BrokerGroup;
+use admin::search::{self, MAX_RESULTS_PER_BROKER, Search, SearchKey};
+use admin::tracks::{self, Tracks};
 use client::message::{ReceivedMessage, each_record};
 use client::resend::{copy_id, original_topic};
-use client::search::{self, MAX_RESULTS_PER_BROKER, Search, SearchKey};
-use client::tracks::{self, Tracks};
 use protocol::codes::ResponseCode;
 use protocol::message::read_offset_msg_id;
 use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
@@ -78,7 +78,7 @@ impl Summary {
             offset: message.queue_offset,
             log_offset: message.log_offset,
             stored_ms: message.store_timestamp,
-            mqtt_name: client::mqtt::name(message).map(excerpt),
+            mqtt_name: admin::mqtt::name(message).map(excerpt),
             tag: excerpt(message.tag().unwrap_or_default()),
             keys: excerpt(message.property(names::KEYS).unwrap_or_default()),
             bytes: message.body.len(),

@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
+use admin::mqtt::{self, Home};
 use client::message::ReceivedMessage;
-use client::mqtt::{self, Home};
 use protocol::mqtt::{SessionKey, SessionPage, SessionState, SessionSummary};
 
 use super::messages::Summary;
@@ -113,7 +113,7 @@ pub fn check_filter(filter: &str) -> Result<()> {
     }
 }
 
-fn explain(error: client::admin::AdminError) -> Problem {
+fn explain(error: admin::AdminError) -> Problem {
     Problem::from(error).explain_denial(t!(
         "retained messages need the Update permission on the cluster",
         "查看保留消息需要集群的 Update 权限"

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use admin::transactions::{DiscardedTransaction, Open, Transactions};
 use client::survey;
-use client::transactions::{DiscardedTransaction, Open, Transactions};
 use protocol::bodies::route::MASTER_ID;
 use serde::Serialize;
 

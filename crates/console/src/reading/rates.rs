@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::groups::rates::{Rates, rates};
-use client::groups::{GroupDescription, Summary};
+use admin::groups::rates::{Rates, rates};
+use admin::groups::{GroupDescription, Summary};
 use futures::{StreamExt, stream};
 use protocol::bodies::heartbeat::MessageModel;
 use tokio::time::timeout;

@@ -4,8 +4,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use admin::broker_groups::BrokerGroup;
 use client::broker::{self, PullResult, Queue};
-use client::broker_groups::BrokerGroup;
 use client::message::{ReceivedMessage, each_record};
 use tokio::time::sleep;
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use client::admin::{Admin, find_topic};
-use client::system_topics::is_system_topic;
-use client::{survey, tracks};
+use admin::system_topics::is_system_topic;
+use admin::topics::{Admin, find_topic};
+use admin::tracks;
+use client::survey;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::names::DLQ_PREFIX;
 use serde::Serialize;

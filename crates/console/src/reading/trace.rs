@@ -1,7 +1,7 @@
 //! The query for the trace of a message.
 
-use client::search::Search;
-use client::trace::{self, Trace};
+use admin::search::Search;
+use admin::trace::{self, Trace};
 use protocol::codes::ResponseCode;
 
 use super::Reader;

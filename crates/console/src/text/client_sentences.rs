@@ -237,22 +237,22 @@ mod tests {
     /// Files in which every sentence must have a translation.
     const COMPLETE: [&str; 5] = [
         "crates/console/src/history.rs",
-        "crates/client/src/health.rs",
-        "crates/client/src/health/expected.rs",
-        "crates/client/src/resend.rs",
-        "crates/client/src/resend_source.rs",
+        "crates/admin/src/health.rs",
+        "crates/admin/src/health/expected.rs",
+        "crates/admin/src/origin.rs",
+        "crates/admin/src/resend_source.rs",
     ];
     /// Files with further sentences.
     const PARTIAL: [&str; 12] = [
-        "crates/client/src/admin.rs",
-        "crates/client/src/format.rs",
-        "crates/client/src/guards.rs",
+        "crates/admin/src/error.rs",
+        "crates/admin/src/format.rs",
+        "crates/admin/src/guards.rs",
         "crates/client/src/message.rs",
-        "crates/client/src/mqtt.rs",
+        "crates/admin/src/mqtt.rs",
         "crates/client/src/producer.rs",
-        "crates/client/src/resend_to_group.rs",
+        "crates/admin/src/resend_to_group.rs",
         "crates/client/src/routes.rs",
-        "crates/client/src/search.rs",
+        "crates/admin/src/search.rs",
         "broker/src/handlers/resend_dead_letter.rs",
         "broker/src/metrics/warnings.rs",
         "broker/src/repair/report.rs",

@@ -1,7 +1,7 @@
 //! Makes control and bidirectional characters visible. HTML escaping leaves them in place, and one U+202E in a tag or a
 //! body would reverse the text that follows it. The router applies this to every page, so no field can be missed.
 
-use client::format::needs_escape;
+use admin::format::needs_escape;
 use maud::Markup;
 
 /// Returns a page's HTML with those characters written as escapes, such as `\u{202e}`. Line breaks and tabs stay. So do

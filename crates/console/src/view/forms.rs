@@ -1,6 +1,6 @@
 //! Forms and their fields. They work without scripts.
 
-use client::format::utc;
+use admin::format::utc;
 use maud::{Markup, html};
 
 use super::card;

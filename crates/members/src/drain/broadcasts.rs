@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::groups::requests;
+use admin::groups::requests;
 use client::{Client, survey};
 use futures::FutureExt;
 use protocol::bodies::heartbeat::MessageModel;

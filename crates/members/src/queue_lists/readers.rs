@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use client::transactions::{self, Open};
+use admin::transactions::{self, Open};
 use client::{Client, Connections, broker, now_ms, queue_layouts, replica, survey};
 use layout::LayoutState;
 use planner::observed::{GroupState, MQTT_SESSIONS};

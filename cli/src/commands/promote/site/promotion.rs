@@ -1,8 +1,8 @@
 //! Decides whether a cluster can be promoted by force, what that loses, and when it is done.
 
+use admin::format;
 use anyhow::{bail, ensure};
 use archive::sites::{beginning, silence};
-use client::format;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, PrimaryActivity};
 use planner::Timestamp;
 use planner::observed::ArchiveReason;

@@ -3,6 +3,10 @@
 
 use std::borrow::Cow;
 
+use client::RequestError;
+use client::broker::{Queue, body, consumer_offset};
+use client::message::ReceivedMessage;
+use client::{Client, survey};
 use protocol::bodies::connection::ConsumerConnection;
 use protocol::bodies::group_list::GroupList;
 use protocol::bodies::heartbeat::{MessageModel, SubscriptionData};
@@ -11,12 +15,8 @@ use protocol::names::{DLQ_PREFIX, RETRY_PREFIX, SCHEDULE_TOPIC, dlq_topic, retry
 use protocol::properties::names;
 use protocol::requests::TopicName;
 
-use crate::admin::AdminError;
-use crate::broker::{Queue, body, consumer_offset};
-use crate::error::RequestError;
-use crate::message::ReceivedMessage;
+use crate::AdminError;
 use crate::search::{Search, UnreachableGroup};
-use crate::{Client, survey};
 
 /// Consumption status of a message for one group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,7 +206,7 @@ mod tests {
     use protocol::message::{NewRecord, assign};
 
     use super::*;
-    use crate::message::read_records;
+    use client::message::read_records;
 
     fn stored(topic: &str, reconsume_times: i32, properties: &str) -> ReceivedMessage {
         let mut bytes = Vec::new();

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::ops::AddAssign;
 
+use client::Client;
+use client::broker::body;
+use client::{RequestError, none_on};
 use protocol::bodies::broker_stats::{BrokerStatsData, GROUP_FAILED_NUMS};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names::RETRY_PREFIX;
 use protocol::requests::ViewBrokerStats;
-
-use crate::Client;
-use crate::broker::body;
-use crate::error::{RequestError, none_on};
 
 /// The recent consumption of a consumer group. Every attempt counts, so a retry counts again.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -99,8 +98,8 @@ impl AddAssign for Count {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Connections;
-    use crate::mock_server::{self, MockResponse};
+    use client::Connections;
+    use client::mock_server::{self, MockResponse};
 
     async fn percent(known: &'static [(&str, &str, i64, i64)]) -> Option<f64> {
         read(known).await.failed_percent()

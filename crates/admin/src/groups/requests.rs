@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use client::Client;
+use client::RequestError;
+use client::broker::{body, call_ok};
 use protocol::bodies::reset_offset::ResetOffset;
 use protocol::bodies::running_info::ConsumerRunningInfo;
 use protocol::bodies::stats::ConsumeStats;
@@ -11,10 +14,6 @@ use protocol::requests::{
     CloneGroupOffset, DeleteSubscriptionGroup, GetConsumeStats, GetConsumerRunningInfo, GroupName,
     InvokeResetOffset,
 };
-
-use crate::Client;
-use crate::broker::{body, call_ok};
-use crate::error::RequestError;
 
 /// The position in a topic to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +37,7 @@ pub async fn settings(client: &Client, group: &str) -> Result<Option<Subscriptio
         Err(error) if error.response_code() == Some(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST) => Ok(None),
         // RocketMQ 4 only lists all of them.
         Err(error) if error.response_code() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
-            Ok(crate::replica::groups(client).await?.subscription_group_table.remove(group))
+            Ok(client::replica::groups(client).await?.subscription_group_table.remove(group))
         }
         other => other.map(Some),
     }

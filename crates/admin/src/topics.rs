@@ -2,63 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use client::RequestError;
+use client::broker::{self, Queue};
+use client::read_endpoints::ReadEndpoints;
+use client::routes::{RoutedQueue, Routes};
+use client::topic_settings::is_placed_on;
+pub use client::topic_settings::{DEFAULT_QUEUES, TopicUpdate};
+use client::{Client, namesrv, replica, survey};
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::route::MASTER_ID;
 use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::ResponseCode;
 
-use crate::broker::{self, Queue};
+use crate::AdminError;
 use crate::broker_groups::broker_groups;
-use crate::error::RequestError;
-use crate::read_endpoints::ReadEndpoints;
-use crate::routes::{RouteError, RoutedQueue, Routes};
-use crate::topic_settings::is_placed_on;
-pub use crate::topic_settings::{DEFAULT_QUEUES, TopicUpdate};
-use crate::{Client, namesrv, replica, survey};
-
-/// Error of a cluster-wide operation, which may have been applied in part.
-#[derive(Debug, thiserror::Error)]
-pub enum AdminError {
-    /// The name servers do not respond, or do not know the topic.
-    #[error(transparent)]
-    Route(#[from] RouteError),
-    /// The cluster does not exist or has no master.
-    #[error("no master of cluster {cluster} is registered; registered clusters: {known}")]
-    NoCluster {
-        /// The requested cluster.
-        cluster: String,
-        /// The registered clusters.
-        known: String,
-    },
-    /// No name server knows the cluster.
-    #[error("cluster {cluster} is not known to the name server; known are: {known}")]
-    UnknownCluster {
-        /// The requested cluster.
-        cluster: String,
-        /// The registered clusters.
-        known: String,
-    },
-    /// No broker grants read permission on the topic.
-    #[error("topic {topic} cannot be read now: no broker grants read permission")]
-    NotReadable { topic: String },
-    /// A master is unavailable, and its return would undo the operation.
-    #[error("{operation}: no master is registered for {groups}; nothing is done until it is available")]
-    MasterUnavailable {
-        /// The attempted operation.
-        operation: String,
-        /// The broker groups without a master.
-        groups: String,
-    },
-    /// One server failed. Earlier servers have applied the operation, later ones were not contacted.
-    #[error("{operation}: {source}")]
-    Server {
-        /// The attempted operation.
-        operation: String,
-        /// Why it failed.
-        source: RequestError,
-    },
-}
 
 /// Which masters an operation is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -391,8 +349,8 @@ fn groups(info: &ClusterInfo, scope: &Scope) -> Result<Groups, AdminError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Connections;
-    use crate::mock_server::{self, MockResponse};
+    use client::Connections;
+    use client::mock_server::{self, MockResponse};
     use parking_lot::Mutex;
     use protocol::bodies::route::BrokerData;
     use protocol::codes::RequestCode;

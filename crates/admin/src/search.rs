@@ -7,21 +7,21 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use client::broker::TIMEOUT;
+use client::message::{ReceivedMessage, read_records};
+use client::read_endpoints::ReadEndpoints;
+use client::routes::Routes;
+use client::{Call, RequestError, none_on};
+use client::{Client, Connections};
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::read_offset_msg_id;
 use protocol::names::DLQ_PREFIX;
 use protocol::requests::{QueryMessage, ViewMessage};
 
-use crate::admin::AdminError;
-use crate::broker::TIMEOUT;
+use crate::AdminError;
 use crate::broker_groups::broker_groups;
-use crate::error::{Call, RequestError, none_on};
-use crate::message::{ReceivedMessage, read_records};
 use crate::parallel::spawn_all;
-use crate::read_endpoints::ReadEndpoints;
-use crate::routes::Routes;
-use crate::{Client, Connections};
 
 /// Maximum number of messages that a broker returns for a key. It returns the newest.
 pub const MAX_RESULTS_PER_BROKER: usize = 32;
@@ -350,7 +350,7 @@ mod tests {
     use protocol::message::{NewRecord, assign};
 
     use super::*;
-    use crate::mock_server::{self, MockRequest as Request, MockResponse};
+    use client::mock_server::{self, MockRequest as Request, MockResponse};
 
     fn record(offset: i64, properties: &str) -> Vec<u8> {
         stored_by("127.0.0.1:10911".parse().unwrap(), offset, properties)

@@ -3,6 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use client::Client;
+use client::broker::{self, PullStatus, Queue};
+use client::message::{ReceivedMessage, read_records};
+use client::replica;
+use client::routes::Routes;
+use client::{RequestError, none_on};
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactions};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded, Record};
@@ -12,14 +18,8 @@ use protocol::requests::{
     GetOpenTransactions, PullMessage, QueryMessage, ResumeCheckHalfMessage, physical_offset,
 };
 
-use crate::Client;
-use crate::admin::AdminError;
-use crate::broker::{self, PullStatus, Queue};
+use crate::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups};
-use crate::error::{RequestError, none_on};
-use crate::message::{ReceivedMessage, read_records};
-use crate::replica;
-use crate::routes::Routes;
 use crate::search::SearchKey;
 
 /// How long a pull may take.
@@ -236,8 +236,8 @@ mod tests {
     use protocol::json::JsonBody;
 
     use super::*;
-    use crate::Connections;
-    use crate::mock_server::{self, MockResponse};
+    use client::Connections;
+    use client::mock_server::{self, MockResponse};
 
     async fn client(
         script: impl Fn(&mock_server::MockRequest) -> MockResponse + Clone + Send + Sync + 'static,

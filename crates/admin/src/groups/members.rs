@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::survey;
 use protocol::bodies::connection::{Connection, ConsumerConnection};
 use protocol::bodies::heartbeat::{ConsumeType, MessageModel, SubscriptionData};
 use protocol::bodies::message_queue::MessageQueue;
@@ -10,9 +11,8 @@ use protocol::names::RETRY_PREFIX;
 use tokio::task::JoinSet;
 
 use super::{Groups, requests};
-use crate::admin::AdminError;
+use crate::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups};
-use crate::survey;
 
 /// Maximum number of concurrent running info requests.
 const MAX_CONCURRENT_REQUESTS: usize = 64;

@@ -1,15 +1,16 @@
 //! Collects the runtime state of all registered brokers.
 
+use client::RequestError;
+use client::broker;
+use client::routes::Routes;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::codes::ResponseCode;
 use tokio::task::JoinSet;
 
 use super::{BrokerReport, Observed};
-use crate::admin::{Admin, AdminError};
-use crate::broker;
-use crate::error::RequestError;
+use crate::AdminError;
 use crate::format::error_chain;
-use crate::routes::Routes;
+use crate::topics::Admin;
 
 /// Queries all brokers concurrently, or those of one cluster. The entry of a broker that fails holds its error.
 ///

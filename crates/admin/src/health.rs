@@ -52,7 +52,7 @@ pub struct BrokerReport {
     pub disk_full: bool,
     /// Whether the broker is read-only. Java brokers do not report it.
     pub read_only: bool,
-    /// Warnings, as in [`crate::admin_status::AdminStatus`]. Java brokers report none.
+    /// Warnings, as in [`client::admin_status::AdminStatus`]. Java brokers report none.
     pub attention: Vec<String>,
     /// `None` if the broker does not support the HA status request.
     pub replication: Option<HaRuntimeInfo>,

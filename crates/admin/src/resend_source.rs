@@ -3,12 +3,12 @@
 //! Consumers may write their group's retries and dead letters themselves, with any content and any `RETRY_TOPIC`. A
 //! resend would publish that with the permissions of the administrator. The only proof is the original message.
 
+use client::message::ReceivedMessage;
+use client::resend::real_topic;
 use protocol::message::read_offset_msg_id;
 use protocol::names::is_group_topic;
 use protocol::properties::names;
 
-use crate::message::ReceivedMessage;
-use crate::resend::real_topic;
 use crate::search::{Search, UnreachableGroup};
 
 /// Returns the message whose content may be resent to `topic` for `stored`, or `None` if the topic does not have the

@@ -8,22 +8,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::RequestError;
+use client::broker::{self, PullStatus, Queue};
+use client::message::read_records;
+use client::routes::Routes;
+use client::{Client, replica, survey};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::stats::{OffsetWrapper, TopicOffset};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::subscriptions::LossCount;
 use protocol::codes::ResponseCode;
-use protocol::names::{LITE_TOPIC, RETRY_PREFIX, SYSTEM_GROUPS};
+pub use protocol::names::is_system_group;
+use protocol::names::{LITE_TOPIC, RETRY_PREFIX};
 use protocol::requests::PullMessage;
 
-use crate::admin::AdminError;
-use crate::broker::{self, PullStatus, Queue};
+use crate::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
-use crate::error::RequestError;
-use crate::message::read_records;
-use crate::routes::Routes;
-use crate::{Client, replica, survey};
 
 pub mod members;
 pub mod rates;
@@ -42,8 +43,6 @@ pub struct GroupWarnings {
     pub skipped: BTreeMap<String, LossCount>,
 }
 
-/// Name prefix of the brokers' internal consumer groups.
-const SYSTEM_PREFIX: &str = "CID_RMQ_SYS_";
 /// A group that exists on every broker by default. No offsets are committed for it.
 pub const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 
@@ -149,19 +148,6 @@ impl GroupDescription {
     pub fn lag(&self) -> i64 {
         self.lite_lag + self.queues.iter().map(|(at, _)| at.lag()).sum::<i64>()
     }
-}
-
-/// Returns whether a group is internal to the brokers.
-pub fn is_system_group(group: &str) -> bool {
-    SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_PREFIX)
-}
-
-/// Returns the warning for a group that reads a FIFO topic without keeping its order.
-pub fn unordered_warning(group: &str, topic: &str) -> String {
-    format!(
-        "group {group} does not read the FIFO topic {topic} in order; for gRPC consumers run gantry group create \
-         {group} --orderly true, for remoting consumers use an orderly listener"
-    )
 }
 
 impl Groups {
@@ -409,8 +395,8 @@ mod tests {
     use protocol::json::JsonBody;
 
     use super::*;
-    use crate::Connections;
-    use crate::mock_server::{self, MockResponse};
+    use client::Connections;
+    use client::mock_server::{self, MockResponse};
 
     #[tokio::test]
     async fn list_requests_no_timestamps_and_falls_back_to_the_offset_table() {

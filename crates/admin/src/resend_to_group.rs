@@ -1,13 +1,13 @@
 //! Resends a dead letter only to the consumer group that failed on it. The master that stores it makes the copy.
 
+use client::Connections;
+use client::broker::TIMEOUT;
+use client::{Call, RequestError};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::ResendDeadLetter;
 
-use crate::Connections;
-use crate::admin::AdminError;
-use crate::broker::TIMEOUT;
+use crate::AdminError;
 use crate::broker_groups::BrokerGroup;
-use crate::error::{Call, RequestError};
 
 /// Why a dead letter was not resent.
 #[derive(Debug, thiserror::Error)]

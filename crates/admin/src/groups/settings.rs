@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use client::{broker, replica};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
 use super::{Groups, requests};
-use crate::admin::AdminError;
+use crate::AdminError;
 use crate::broker_groups::{broker_groups, broker_groups_with_masters};
-use crate::{broker, replica};
 
 impl Groups {
     /// Edits the settings of a group on every master, starting from the defaults where it does not exist. Returns the

@@ -3,15 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::routes::Routes;
+use client::{Connections, broker, controllers, namesrv};
 use protocol::bodies::replicas_info::ReplicasInfo;
 use tokio::time::timeout;
 
 use super::{Observed, Status, evaluate};
-use crate::admin::Admin;
 use crate::format::error_chain;
 use crate::parallel::spawn_all;
-use crate::routes::Routes;
-use crate::{Connections, broker, controllers, namesrv};
+use crate::topics::Admin;
 
 /// The expected state of a cluster, from the operator or `gantry up`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::RequestError;
+use client::broker::{self, Queue};
+use client::{Client, now_ms, survey};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::RETRY_PREFIX;
 
 use super::requests::{self, Target};
 use super::{Groups, Position, owned, positions, sort_key};
-use crate::admin::AdminError;
-use crate::broker::{self, Queue};
+use crate::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
-use crate::error::RequestError;
 use crate::guards::{FutureTime, check_reset_time};
-use crate::{Client, now_ms, survey};
 
 /// Error of an offset reset or copy.
 #[derive(Debug, thiserror::Error)]

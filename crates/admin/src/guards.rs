@@ -4,18 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use client::RequestError;
+use client::routes::Routes;
+use client::topic_settings::{message_type, retention_hours};
+use client::{Client, survey};
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::mqtt::names::DEFAULT_TOPIC;
 
-use crate::admin::AdminError;
+use crate::AdminError;
 use crate::broker_groups::broker_groups_with_masters;
-use crate::error::RequestError;
 use crate::groups::{Groups, is_system_group, topic_lag};
-use crate::routes::Routes;
-use crate::topic_settings::{message_type, retention_hours};
-use crate::{Client, format, survey, tracks};
+use crate::{format, tracks};
 
 /// Why a consumer group cannot be changed or deleted.
 #[derive(Debug, thiserror::Error)]

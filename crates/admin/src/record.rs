@@ -16,14 +16,13 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
 
+use client::message::{Message, ReceivedMessage, WRONG_CHECKSUM};
+use client::resend::is_user_property;
 use flate2::write::ZlibEncoder;
 use protocol::message::{SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::names;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-
-use crate::message::{Message, ReceivedMessage, WRONG_CHECKSUM};
-use crate::resend::is_user_property;
 
 /// A body above this size is compressed again if it was stored compressed, because it might exceed the broker's limit
 /// otherwise. Smaller bodies stay uncompressed, so that they can be sent in batches.
@@ -201,7 +200,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::message::{MAX_DECOMPRESSED_BYTES, read_records};
+    use client::message::{MAX_DECOMPRESSED_BYTES, read_records};
 
     fn stored(body: &[u8], sys_flag: i32, properties: &str) -> ReceivedMessage {
         let mut bytes = Vec::new();

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use client::RequestError;
+use client::read_endpoints::ReadEndpoints;
+use client::routes::Routes;
+use client::{Client, Connections};
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use tokio::time::Instant;
 
-use crate::admin::{Admin, AdminError};
-use crate::error::RequestError;
-use crate::read_endpoints::ReadEndpoints;
-use crate::routes::Routes;
-use crate::{Client, Connections};
+use crate::AdminError;
+use crate::topics::Admin;
 
 /// Time that brokers get to register with a name server that has just started, and the poll interval.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(3);

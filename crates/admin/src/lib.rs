@@ -1,0 +1,40 @@
+//! Administration of a whole cluster: everything that the CLI and the console both do.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | [`broker_groups`], [`parallel`] | the broker groups of a cluster; concurrent requests |
+//! | [`health`] | broker health checks |
+//! | [`topics`], [`system_topics`] | topics; detection of system topics |
+//! | [`groups`] | consumer groups: members, lag, offset reset |
+//! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
+//! | [`search`], [`tracks`], [`origin`], [`trace`] | message lookup, and what happened to a message |
+//! | [`resend_source`], [`resend_to_group`] | resending of a stored message |
+//! | [`transactions`] | open and discarded transactions |
+//! | [`mqtt`] | MQTT sessions and retained messages |
+//! | [`record`], [`format`] | the JSON form of a message; human-readable formatting |
+//!
+//! Results and reasons are typed data. Their `Display` is English, and the console translates them with a `match`.
+//! No server depends on this crate, and it prints nothing.
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+pub mod broker_groups;
+mod error;
+pub mod format;
+pub mod groups;
+pub mod guards;
+pub mod health;
+pub mod mqtt;
+pub mod origin;
+pub mod owners;
+pub mod parallel;
+pub mod record;
+pub mod resend_source;
+pub mod resend_to_group;
+pub mod search;
+pub mod system_topics;
+pub mod topics;
+pub mod trace;
+pub mod tracks;
+pub mod transactions;
+
+pub use error::AdminError;
