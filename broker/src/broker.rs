@@ -17,6 +17,7 @@ use daemon::tls::Tls;
 use parking_lot::Mutex;
 use protocol::frame::Prepared;
 use protocol::properties::{self, names};
+use protocol::reasons::Warning;
 use remoting::ClientOptions;
 use store::Store;
 use tracing::info;
@@ -129,7 +130,7 @@ pub struct Broker {
     /// Traffic statistics per topic and consumer group.
     pub stats: Stats,
     /// The warnings that [`crate::metrics::warnings::refresh`] found last.
-    pub warnings: Mutex<Vec<String>>,
+    pub warnings: Mutex<Vec<Warning>>,
     /// Current and recently repaired damage in the store.
     pub repairs: Repairs,
     /// Start time, in ms since the Unix epoch.

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use protocol::reasons::{ClockProblem, Warning};
 use store::Store;
 pub use store::time::wall_ms;
 use store::time::{MAX_SKEW_MS, is_future};
@@ -50,7 +51,7 @@ pub fn has_jumped(before_ms: i64, now_ms: i64) -> bool {
 }
 
 /// Returns the `ClockSkew` warning if the wall clock is ignored or the log ends in the future. May block on disk I/O.
-pub fn warning(store: &Store) -> Option<String> {
+pub fn warning(store: &Store) -> Option<Warning> {
     let now_ms = store.now_ms();
     // After a restart the store may only know the latest time of its last segment.
     let last_record_ms = || protocol::message::store_timestamp(&store.last_record().ok()??.1);
@@ -59,12 +60,12 @@ pub fn warning(store: &Store) -> Option<String> {
     };
 
     let problem = match skew_ms() {
-        Some(1..) => "the wall clock is more than a minute ahead and is not used",
-        Some(_) => "the wall clock is more than a minute behind and is not used",
-        None if ends_in_future() => "the last message was stored more than a minute in the future",
+        Some(1..) => ClockProblem::Ahead,
+        Some(_) => ClockProblem::Behind,
+        None if ends_in_future() => ClockProblem::LogEndsInFuture,
         None => return None,
     };
-    Some(format!("ClockSkew: {problem}, check the time synchronization of the group's machines"))
+    Some(Warning::ClockSkew { problem })
 }
 
 /// Sleeps until `at`, or forever if it is `None`.
@@ -233,7 +234,7 @@ mod tests {
             store.append(&mut batch, stored_ms).unwrap();
             store.close();
             drop(store);
-            assert_eq!(warning(&open()).is_some_and(|words| words.starts_with("ClockSkew: ")), is_reported);
+            assert_eq!(matches!(warning(&open()), Some(Warning::ClockSkew { .. })), is_reported);
         }
     }
 }

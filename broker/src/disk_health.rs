@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use daemon::health::Health;
 use parking_lot::Mutex;
 use protocol::bodies::failover::Policy;
+use protocol::reasons::Warning;
 use store::disk::real::ACTIVITY;
 use store::disk::watch::{DiskHealth, Observer};
 use tracing::{error, info};
@@ -19,13 +20,22 @@ const MAX_STALL: Duration = Duration::from_secs(60);
 
 /// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.warning().text())]
 pub enum Fault {
     /// An operation has lasted longer than the election timeout.
-    #[error("a read, write or sync has not returned for more than {0:?}; check the volume and its node")]
     Stalled(Duration),
     /// A write failed recently.
-    #[error("writes fail with an I/O error; check the volume and its node")]
     Failing,
+}
+
+impl Fault {
+    /// Returns the warning that reports this fault.
+    pub fn warning(self) -> Warning {
+        match self {
+            Fault::Stalled(time) => Warning::DiskFailing { stalled_ms: Some(time.as_millis() as u64) },
+            Fault::Failing => Warning::DiskFailing { stalled_ms: None },
+        }
+    }
 }
 
 /// Returns the current disk fault, if any.

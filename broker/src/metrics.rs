@@ -49,6 +49,7 @@ use daemon::metrics::{Metrics, RequestMetrics};
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names;
+use protocol::reasons::Warning;
 use remoting::Stats;
 use replication::{Master, ProgressSnapshot, SlaveStatus};
 use store::RoleGeneration;
@@ -252,8 +253,7 @@ fn register_integrity(metrics: &Metrics, broker: &Arc<Broker>) {
         "1 for each warning that needs an administrator.",
         move |emit| {
             let found = crate::metrics::warnings::all(&broker);
-            let reasons: BTreeSet<_> =
-                found.iter().filter_map(|text| Some(text.split_once(':')?.0)).collect();
+            let reasons: BTreeSet<_> = found.iter().map(Warning::reason).collect();
             reasons.into_iter().for_each(|reason| emit(&[("reason", reason)], 1.0));
         },
     );

@@ -11,6 +11,7 @@ use client::producer::SendError;
 use client::routes::RouteError;
 use client::{CallError, RequestError};
 use protocol::codes::ResponseCode;
+use protocol::mqtt::names::DEFAULT_TOPIC;
 
 use crate::output;
 
@@ -117,8 +118,8 @@ pub fn format_error(error: &anyhow::Error) -> String {
     text
 }
 
-/// Remedies keyed by a part of the broker's remark, because an error response is wrapped in many error types.
-const REMEDIES: [(&str, &str); 6] = [
+/// Remedies keyed by a part of RocketMQ's remark, because these causes share a response code.
+const REMEDIES: [(&str, &str); 5] = [
     ("username cannot be null.", "the cluster requires authentication: give --user and --secret-file"),
     ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
     (
@@ -130,15 +131,16 @@ const REMEDIES: [(&str, &str); 6] = [
         "a super user lists the permissions with gantry access rights USER, and adds one with gantry access allow",
     ),
     ("The subject of User:", "gantry access users lists the users"),
-    (
-        "send to topic MQTT: no broker grants write permission",
-        "only MQTT clients write to the topic MQTT: publish through a gateway, or resend dead letters with --group-only",
-    ),
 ];
+
+const MQTT_REMEDY: &str = "only MQTT clients write to the topic MQTT: publish through a gateway, or resend dead letters with --group-only";
 
 fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
     if let Some((_, remedy)) = REMEDIES.iter().find(|(text, _)| cause.to_string().contains(text)) {
         return Some((*remedy).to_owned());
+    }
+    if matches!(cause.downcast_ref(), Some(SendError::NotWriteable { topic, .. }) if topic == DEFAULT_TOPIC) {
+        return Some(MQTT_REMEDY.to_owned());
     }
     let create = |topic: &str| Some(format!("create it with: gantry topic create {topic}"));
     if let Some(SendError::Failed { topic, source, .. }) = cause.downcast_ref::<SendError>()

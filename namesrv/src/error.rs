@@ -3,6 +3,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::listeners::ParseListenersError;
+use protocol::reasons::Rejection;
 use protocol::requests::{MissingField, REGISTRATION_PENDING};
 
 use crate::kv_config::ChangeError;
@@ -89,6 +90,12 @@ impl ResponseError {
             Self::Missing(MissingField("namespace" | "key")) => Self::NoNamespaceOrKey,
             other => other,
         }
+    }
+
+    /// Returns the cause, if Gantry's clients need more than the code.
+    #[must_use]
+    pub fn rejection(&self) -> Option<Rejection> {
+        matches!(self, Self::TopicNotKnownYet(_)).then_some(Rejection::RegistrationPending)
     }
 
     /// Returns the response code.

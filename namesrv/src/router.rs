@@ -221,6 +221,7 @@ impl Handler for Router {
             Err(error) => {
                 debug!(peer = %peer.addr, request = %request.code(), "rejected: {error}");
                 reply.set_error(error.code(), error.to_string());
+                reply.set_ext(error.rejection());
             }
         }
 

@@ -136,7 +136,7 @@ mod tests {
     #[test]
     fn rollout_waiting_for_approval_or_a_window_needs_no_slot() {
         let plan = |done: i32, current: Option<&str>, reason: &'static str, ready: bool| {
-            let waiting = Waiting { reason, message: String::new(), blocked: false };
+            let waiting = Waiting { reason, message: String::new(), blocked: false, field: None };
             let mut plan = Plan { waiting: vec![waiting], ..Plan::default() };
             let current = current.map(str::to_owned);
             plan.status.rollout = Some(RolloutStatus { done, total: 4, current, ..RolloutStatus::default() });

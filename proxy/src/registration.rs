@@ -109,7 +109,7 @@ async fn sync_clients(
     };
     match registration.update(proxy, &clients, own_id).await {
         Ok(()) => return Some((server.addr.clone(), registration)),
-        Err(ResponseError { code: Code::ProxyTimeout, message }) => {
+        Err(ResponseError { code: Code::ProxyTimeout, message, .. }) => {
             debug!("clients not registered: {message}")
         }
         Err(ResponseError { message, .. }) => warn!(

@@ -17,7 +17,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("access", &["protocol"]),
     ("remoting", &["protocol", "tls"]),
     ("store", &["protocol"]),
-    ("planner", &["manifest", "layout"]),
+    ("planner", &["protocol", "manifest", "layout"]),
     ("client", &["protocol", "layout", "remoting"]),
     ("admin", &["protocol", "client"]),
     ("replication", &["protocol", "tls", "remoting", "store"]),

@@ -2,6 +2,7 @@
 //! them.
 
 use protocol::codes::ResponseCode;
+use protocol::reasons::Rejection;
 use protocol::requests::MissingField;
 use store::AppendError;
 
@@ -15,6 +16,8 @@ pub struct ResponseError {
     pub code: ResponseCode,
     /// Human-readable description.
     pub remark: String,
+    /// The cause, if Gantry's clients need more than the code.
+    pub reason: Option<Rejection>,
     /// Set if the request only has to wait. It is handled again, and the client gets this error only after a timeout.
     pub pending: Option<Medium>,
 }
@@ -29,7 +32,7 @@ pub enum Medium {
 impl ResponseError {
     /// Creates an error response with any code.
     pub fn new(code: ResponseCode, remark: impl Into<String>) -> ResponseError {
-        ResponseError { code, remark: remark.into(), pending: None }
+        ResponseError { code, remark: remark.into(), reason: None, pending: None }
     }
 
     /// Makes a request wait for data that is not in memory.
@@ -134,6 +137,12 @@ impl ResponseError {
 impl From<access::AccessDenied> for ResponseError {
     fn from(denied: access::AccessDenied) -> ResponseError {
         ResponseError::no_permission(denied.to_string())
+    }
+}
+
+impl From<&access::QuotaExceeded> for ResponseError {
+    fn from(exceeded: &access::QuotaExceeded) -> ResponseError {
+        ResponseError { reason: exceeded.rejection(), ..ResponseError::busy(exceeded.to_string()) }
     }
 }
 

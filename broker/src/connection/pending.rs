@@ -15,7 +15,6 @@ use access::{MAX_THROTTLE_DELAY, Meter, Rate};
 use daemon::metrics::Sample;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame;
-use protocol::requests::NoFields;
 use remoting::connection::DRAIN_TIMEOUT;
 use remoting::{Peer, Reply};
 use store::{Entry, Stored};
@@ -309,7 +308,7 @@ impl PendingResponses {
     pub fn reject(&self, caller: &Caller, error: &ResponseError, received_at: Instant, out: &mut Vec<u8>) {
         let before = out.len();
         if caller.gets_response(error.code) {
-            frame::encode(out, &caller.head(error.code, Some(&error.remark)), &NoFields, b"");
+            frame::encode(out, &caller.head(error.code, Some(&error.remark)), &error.reason, b"");
         }
         record(&self.broker, caller.code, error.code, received_at.elapsed(), out.len() - before);
     }
@@ -810,6 +809,7 @@ mod tests {
     use parking_lot::Mutex;
     use protocol::frame::{CommandHead, Decoded};
     use protocol::header::Serialization;
+    use protocol::requests::NoFields;
     use store::disk::memory::MemoryDisk;
 
     use crate::connection::response::LongPoll;

@@ -128,7 +128,7 @@ pub fn charge_copy(bytes: usize) -> Result<(), ResponseError> {
     let Some(meter) = Tenant::current().and_then(|tenant| tenant.meter) else { return Ok(()) };
     match meter.admit(Rate::ReceiveBytes, bytes as u64, Instant::now(), MAX_COPY_DELAY) {
         Ok(_) => Ok(()),
-        Err(exceeded) => Err(ResponseError::busy(exceeded.to_string())),
+        Err(exceeded) => Err(ResponseError::from(&exceeded)),
     }
 }
 
@@ -151,7 +151,7 @@ pub fn rejection(request: RequestCode, exceeded: &QuotaExceeded) -> ResponseErro
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => ResponseCode::FLOW_CONTROL,
         _ => ResponseCode::SYSTEM_BUSY,
     };
-    ResponseError::new(code, exceeded.to_string())
+    ResponseError { code, ..exceeded.into() }
 }
 
 /// Returns the size of a send's body and properties.

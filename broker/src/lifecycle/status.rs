@@ -28,6 +28,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         broker_name: config.name.clone(),
         broker_id: config.id,
         epoch: None,
+        promised_epoch: None,
         store_id,
         state,
         ready: false,
@@ -44,6 +45,7 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         config_hash: digest(config.to_properties()),
         permission: config.live.permission as u8,
         disk_used_percent: None,
+        warnings: Vec::new(),
         attention: Vec::new(),
         archive: None,
         has_mqtt_journal: false,
@@ -67,7 +69,8 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_begin = Some(broker.store.begin());
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
-    status.attention = crate::metrics::warnings::all(broker);
+    status.warnings = crate::metrics::warnings::all(broker);
+    status.attention = status.warnings.iter().map(ToString::to_string).collect();
     status.archive = crate::archive::status::build(broker);
     let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
     status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);
@@ -90,6 +93,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
 
     if let Some(failover) = &broker.failover {
         status.epoch = Some(broker.role.grant().epoch);
+        status.promised_epoch = Some(broker.store.epochs().promised);
         status.in_sync = status.role == Role::Master || failover.replica_state().borrow().ready.is_ok();
     }
 }

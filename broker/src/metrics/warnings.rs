@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use protocol::names::DLQ_PREFIX;
+use protocol::reasons::{NamedGroups, Warning};
 
 use crate::broker::Broker;
 use crate::disk_health;
@@ -17,8 +18,6 @@ const MAX_OPEN_AGE: Duration = Duration::from_secs(600);
 const EARLY_DELETION_WARNING_MS: i64 = 24 * 3_600_000;
 /// How long the `ConnectionLimit` warning lasts after a rejected connection.
 const WARNING_DURATION: Duration = Duration::from_secs(60);
-/// Maximum number of groups named in a warning.
-const MAX_NAMED_GROUPS: usize = 3;
 
 /// Recomputes the warnings. Relies on a recent [`crate::metrics::stats::Stats::sample`].
 pub fn refresh(broker: &Broker, now_ms: i64) {
@@ -47,35 +46,23 @@ pub fn refresh(broker: &Broker, now_ms: i64) {
 }
 
 /// Returns all warnings. Never blocks, because a refresh may be stuck on a hanging disk.
-pub fn all(broker: &Broker) -> Vec<String> {
-    let disk = disk_health::fault(broker).map(|fault| format!("DiskFailing: {fault}"));
+pub fn all(broker: &Broker) -> Vec<Warning> {
+    let disk = disk_health::fault(broker).map(disk_health::Fault::warning);
     let repairs = broker.repairs.cached_warnings();
     disk.into_iter().chain(repairs).chain(broker.warnings.lock().clone()).collect()
 }
 
-/// Formats the warnings about dead letters of the last hour and about old transactions. They contain no counts, because
-/// every change of the text causes a status write by the operator.
-fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if let Some(first) = dead_letter_groups.first() {
-        let named = name_groups(dead_letter_groups);
-        warnings.push(format!(
-            "DeadLetters: consumers of {named} moved messages to the dead-letter queue within the last hour, see gantry dead-letters show \
-             {first}"
-        ));
-    }
-
+/// Returns the warnings about dead letters of the last hour and about old transactions.
+fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(NamedGroups::first_of(dead_letter_groups).map(Warning::DeadLetters));
     if oldest_open_age > MAX_OPEN_AGE {
-        warnings.push(format!(
-            "TransactionsUndecided: transactions have been unresolved for {} minutes, see gantry transaction list",
-            MAX_OPEN_AGE.as_secs() / 60
-        ));
+        warnings.push(Warning::TransactionsUndecided { minutes: MAX_OPEN_AGE.as_secs() / 60 });
     }
     warnings
 }
 
 /// Returns the `DeletedUnread` warning if a consumer group has lost messages to retention lately.
-fn deleted_unread(broker: &Broker, now_ms: i64) -> Option<String> {
+fn deleted_unread(broker: &Broker, now_ms: i64) -> Option<Warning> {
     let mut groups = BTreeSet::new();
     broker.offsets.subscriptions.visit(|group, _, subscription| {
         if subscription
@@ -86,34 +73,17 @@ fn deleted_unread(broker: &Broker, now_ms: i64) -> Option<String> {
         }
     });
 
-    let groups = Vec::from_iter(groups);
-    let first = groups.first()?;
-    Some(format!(
-        "DeletedUnread: within the last 24 hours, retention deleted messages that {} had not consumed, see gantry group \
-         describe {first}",
-        name_groups(&groups)
-    ))
+    NamedGroups::first_of(&Vec::from_iter(groups)).map(Warning::DeletedUnread)
 }
 
-fn name_groups(groups: &[String]) -> String {
-    let named = groups[..groups.len().min(MAX_NAMED_GROUPS)].join(", ");
-    if groups.len() > MAX_NAMED_GROUPS { format!("{named} and others") } else { named }
-}
-
-fn early_deletion(last_ms: Option<i64>, now_ms: i64) -> Option<String> {
-    let warning = "StoragePressure: the disk was so full that messages younger than fileReservedTime were deleted within the \
-                 last 24 hours, read or not";
-    (now_ms - last_ms? < EARLY_DELETION_WARNING_MS).then(|| warning.to_owned())
+fn early_deletion(last_ms: Option<i64>, now_ms: i64) -> Option<Warning> {
+    (now_ms - last_ms? < EARLY_DELETION_WARNING_MS).then_some(Warning::StoragePressure)
 }
 
 /// Returns the `ConnectionLimit` warning if a connection was rejected recently.
-fn connection_limit(broker: &Broker) -> Option<String> {
-    (broker.connections.last_refused()?.elapsed() < WARNING_DURATION).then(|| {
-        format!(
-            "ConnectionLimit: connections were refused within the last minute, raise maxConnections={} or the limit on open files",
-            broker.config.limits.max_connections
-        )
-    })
+fn connection_limit(broker: &Broker) -> Option<Warning> {
+    (broker.connections.last_refused()?.elapsed() < WARNING_DURATION)
+        .then_some(Warning::ConnectionLimit { max_connections: broker.config.limits.max_connections })
 }
 
 #[cfg(test)]
@@ -123,7 +93,7 @@ mod tests {
     #[test]
     fn early_deletion_is_reported_for_a_day() {
         assert_eq!(early_deletion(None, 5), None);
-        assert!(early_deletion(Some(5), 86_400_004).unwrap().starts_with("StoragePressure: "));
+        assert_eq!(early_deletion(Some(5), 86_400_004), Some(Warning::StoragePressure));
         assert_eq!(early_deletion(Some(5), 86_400_005), None);
     }
 
@@ -131,7 +101,9 @@ mod tests {
     fn warnings_name_groups_and_a_command_and_are_empty_when_healthy() {
         let warning = |groups: &[&str], seconds| {
             let groups: Vec<String> = groups.iter().map(|group| (*group).to_owned()).collect();
-            message_warnings(&groups, Duration::from_secs(seconds))
+            Vec::from_iter(
+                message_warnings(&groups, Duration::from_secs(seconds)).iter().map(Warning::to_string),
+            )
         };
         assert_eq!(warning(&[], 600), [""; 0]);
         assert_eq!(

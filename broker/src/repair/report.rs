@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use protocol::names::METADATA_TOPIC;
+use protocol::reasons::{LogDamage, UnreadableRange, Warning};
 use store::disk::Disk;
 use store::disk::real::RealDisk;
 use store::{Store, Unreadable};
@@ -45,7 +46,7 @@ struct State {
     tables: Vec<String>,
     /// The damaged ranges and the first hole that `log_damaged` describes.
     described: (Vec<Range<u64>>, Option<u64>),
-    log_damaged: Option<String>,
+    log_damaged: Option<Warning>,
     repaired: Option<Instant>,
     incomplete_since: Option<Instant>,
 }
@@ -115,30 +116,26 @@ impl Repairs {
     }
 
     /// Returns the warnings that need no disk I/O.
-    pub fn cached_warnings(&self) -> Vec<String> {
+    pub fn cached_warnings(&self) -> Vec<Warning> {
         let state = self.state.lock();
-        let tables = state.tables.iter().map(|table| {
-            format!(
-                "TableDamaged: {table} may lack entries, and no other replica has supplied them; compare with {}, then remove that file",
-                self.damaged_path(table).display()
-            )
+        let tables = state.tables.iter().map(|table| Warning::TableDamaged {
+            table: table.clone(),
+            file: self.damaged_path(table).display().to_string(),
         });
-        let repaired = state.repaired.filter(|at| at.elapsed() < REPAIR_WARNING_DURATION).map(|_| {
-            "LogRepaired: damaged data was restored from another replica within the last hour; check the volume".to_owned()
-        });
+        let repaired =
+            state.repaired.filter(|at| at.elapsed() < REPAIR_WARNING_DURATION).map(|_| Warning::LogRepaired);
 
         state.log_damaged.clone().into_iter().chain(tables).chain(repaired).collect()
     }
 
     /// Returns the warnings that change slowly. Blocks on disk I/O.
-    pub fn slow_warnings(&self, replica: &Replica) -> Vec<String> {
+    pub fn slow_warnings(&self, replica: &Replica) -> Vec<Warning> {
         self.refresh_damaged_tables();
-        let lost = replica.store.lost_copies().last().map(|path| {
-            format!(
-                "PossibleLoss: messages that may have been acknowledged were truncated from the log and are kept in {}; remove that file after recovering them",
-                path.display()
-            )
-        });
+        let lost = replica
+            .store
+            .lost_copies()
+            .last()
+            .map(|path| Warning::PossibleLoss { file: path.display().to_string() });
 
         // With a fixed master, each member applies its own retention, so their logs may begin at different offsets.
         let lacks = replica.failover.is_some()
@@ -146,9 +143,8 @@ impl Repairs {
             && replica.lacks_segments();
         let since = &mut self.state.lock().incomplete_since;
         *since = lacks.then(|| since.unwrap_or_else(Instant::now));
-        let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {
-            "LogIncomplete: this replica lacks old segments that its master has; it copies them when its disk has room".to_owned()
-        });
+        let incomplete =
+            since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| Warning::LogIncomplete);
 
         lost.into_iter().chain(incomplete).collect()
     }
@@ -164,20 +160,25 @@ impl Repairs {
             return;
         }
 
-        let message = (!found.0.is_empty() || found.1.is_some()).then(|| {
+        let warning = (!found.0.is_empty() || found.1.is_some()).then(|| {
             let unreadable = store.unreadable(MAX_LOGGED);
-            let message = log_damage_warning(&unreadable, found.0.is_empty(), found.1.is_some());
-            error!("{message}");
+            let warning = Warning::LogDamaged(LogDamage {
+                is_repaired: found.0.is_empty(),
+                unreadable: unreadable.iter().take(MAX_LISTED).map(describe).collect(),
+                has_more: unreadable.len() > MAX_LISTED,
+                has_hole: found.1.is_some(),
+            });
+            error!("{warning}");
             unreadable
                 .iter()
                 .skip(MAX_LISTED)
                 .for_each(|run| error!("LogDamaged: also unreadable: {}", describe(run)));
-            message
+            warning
         });
 
         let mut state = self.state.lock();
         state.described = found;
-        state.log_damaged = message;
+        state.log_damaged = warning;
     }
 
     fn refresh_damaged_tables(&self) {
@@ -191,20 +192,11 @@ impl Repairs {
     }
 }
 
-fn describe(run: &Unreadable) -> String {
-    format!("{} queue {} offsets {} to {}", run.topic, run.queue, run.offsets.start, run.offsets.end - 1)
-}
-
-fn log_damage_warning(unreadable: &[Unreadable], is_repaired: bool, has_hole: bool) -> String {
-    let mut named: Vec<_> = unreadable.iter().take(MAX_LISTED).map(describe).collect();
-    named.extend((unreadable.len() > MAX_LISTED).then(|| "and others listed in the broker's log".to_owned()));
-    named.extend(has_hole.then(|| "possibly the first or last ones of any queue".to_owned()));
-    let affected = if named.is_empty() { "none that is in a queue".to_owned() } else { named.join(", ") };
-
-    let problem = if is_repaired {
-        "a range of the log was repaired after this broker's start, restart the broker to index it"
-    } else {
-        "no other replica has supplied a damaged range of the log"
-    };
-    format!("LogDamaged: {problem}; messages that cannot be read: {affected}")
+fn describe(run: &Unreadable) -> UnreadableRange {
+    UnreadableRange {
+        topic: run.topic.to_string(),
+        queue: run.queue,
+        first_offset: run.offsets.start,
+        last_offset: run.offsets.end - 1,
+    }
 }

@@ -3,6 +3,7 @@
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::reasons::{TableLimit, Warning};
 use remoting::shares;
 
 use crate::connection::error::ResponseError;
@@ -188,7 +189,7 @@ pub fn has_room_for_start(catalog: &Catalog, group: &str) -> bool {
 
 /// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
 /// the text makes the operator write a status update.
-pub fn warning(catalog: &Catalog) -> Option<String> {
+pub fn warning(catalog: &Catalog) -> Option<Warning> {
     let usage = [
         Table::Topics,
         Table::Groups,
@@ -199,14 +200,11 @@ pub fn warning(catalog: &Catalog) -> Option<String> {
     ]
     .map(|table| table.usage(catalog));
     let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * WARNING_THRESHOLD_PERCENT);
-    let mut near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
-    near.dedup();
-    (!near.is_empty()).then(|| {
-        format!(
-            "TableNearLimit: at least {WARNING_THRESHOLD_PERCENT} % of {} is used, delete unused topics and groups or raise the limit",
-            near.join(" and ")
-        )
-    })
+    let mut limits = Vec::from_iter(
+        near.map(|usage| TableLimit { setting: usage.setting.to_owned(), limit: usage.limit }),
+    );
+    limits.dedup();
+    (!limits.is_empty()).then_some(Warning::TableNearLimit { percent: WARNING_THRESHOLD_PERCENT, limits })
 }
 
 #[cfg(test)]
@@ -227,7 +225,7 @@ mod tests {
         let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(1 << 30)), &limits);
         let reasons = || {
             crate::metrics::warnings::refresh(&broker, 0);
-            broker.warnings.lock().join("; ")
+            Vec::from_iter(broker.warnings.lock().iter().map(Warning::to_string)).join("; ")
         };
         let assert_rejected = |result: Result<(), ResponseError>, setting: &str| {
             assert!(result.unwrap_err().remark.contains(&format!("{setting}=100")), "{setting}");

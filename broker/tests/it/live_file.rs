@@ -52,6 +52,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
         broker_name: "b".to_owned(),
         broker_id: 0,
         epoch: None,
+        promised_epoch: None,
         store_id: Some(store_id),
         state: StoreState::Ok,
         ready: true,
@@ -68,6 +69,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
         config_hash: status.config_hash.clone(),
         permission: 6,
         disk_used_percent: status.disk_used_percent,
+        warnings: Vec::new(),
         attention: Vec::new(),
     };
     assert_eq!(status, want);

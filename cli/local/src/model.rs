@@ -147,11 +147,7 @@ impl ClusterModel {
             let mut wrote = false;
             for step in &plan.steps {
                 let result = self.execute(&step.action, now).unwrap_or_else(|error| {
-                    plan.waiting.push(Waiting {
-                        reason: "SecretUnusable",
-                        message: error.to_string(),
-                        blocked: true,
-                    });
+                    plan.waiting.push(Waiting::blocked("SecretUnusable", error.to_string()));
                     StepResult::Conflict
                 });
                 let is_written = match result {

@@ -146,7 +146,7 @@ impl ProgressReporter {
         for waiting in
             waiting.iter().filter(is_reportable).filter(|waiting| !self.waiting.contains(&key(waiting)))
         {
-            let Waiting { reason, message, blocked } = waiting.clone();
+            let Waiting { reason, message, blocked, .. } = waiting.clone();
             events.push(Event::Waiting { reason, text: message, blocked });
         }
         self.waiting = waiting.iter().map(key).collect();
@@ -169,7 +169,7 @@ impl ProgressReporter {
 fn full_disk(plan: &Plan) -> Option<Waiting> {
     const REASON: &str = "StoragePressure";
     let full = plan.status.conditions.iter().find(|condition| condition.reason == REASON)?;
-    Some(Waiting { reason: REASON, message: full.message.clone(), blocked: true })
+    Some(Waiting::blocked(REASON, full.message.clone()))
 }
 
 /// Returns the part of the condition `SpecAccepted` that says why `spec.restore` has no effect.
@@ -198,6 +198,7 @@ mod tests {
             reason,
             message: (*message).to_owned(),
             blocked: *blocked,
+            field: None,
         });
         let mut plan = Plan { waiting: waiting.collect(), ..Plan::default() };
         plan.status.conditions.push(Condition {

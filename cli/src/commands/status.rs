@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use admin::format;
-use admin::health::{Expected, NO_BROKERS, Row, Status, assess, observe};
+use admin::health::{Expected, Problem, Row, Status, assess, observe};
 use clap::Args;
 use client::Connections;
 use client::routes::Routes;
@@ -117,7 +117,7 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
         local_status.as_ref().filter(|_| expected.is_some()).and_then(|status| status.archive.as_ref());
     let mut status = assess(routes, observed, expected).await;
     if archive.is_some_and(|archive| archive.role == ArchiveRole::Standby) {
-        status.problems.retain(|problem| problem != NO_BROKERS);
+        status.problems.retain(|problem| *problem != Problem::NoBrokers);
     }
     let brokers = match (format, archive) {
         (Format::Json, _) => archive::json_lines(&status.rows, archive)?.join("\n"),
@@ -128,7 +128,7 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
     // Name servers do not know proxies and gateways.
     let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
     let notes = frontends.chain(status.attention.iter().map(|found| format!("gantry: {found}"))).collect();
-    Ok(Report { brokers, notes, problems: status.problems })
+    Ok(Report { brokers, notes, problems: status.problems.iter().map(Problem::to_string).collect() })
 }
 
 fn broker_table(status: &Status) -> String {

@@ -178,7 +178,9 @@ async fn unwritable_masters(cluster: &Cluster) -> Vec<String> {
     // Unresponsive members are reported by other events.
     let Ok(observed) = observe(&routes, None).await else { return Vec::new() };
     let masters = evaluate(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));
-    let why = |row: Row| row.problem.unwrap_or_else(|| "rejects sends: it is read-only".to_owned());
+    let why = |row: Row| {
+        row.problem.map_or_else(|| "rejects sends: it is read-only".to_owned(), |why| why.to_string())
+    };
     masters.map(|row| format!("{} {}", row.group.clone(), why(row))).collect()
 }
 

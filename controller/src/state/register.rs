@@ -2,6 +2,7 @@
 //! master.
 
 use protocol::bodies::failover::{GroupState, Register};
+use protocol::reasons::legacy::STATE_OUTDATED;
 
 use super::{Group, MAX_MEMBERS, Member, Rejected, State};
 
@@ -59,9 +60,8 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
         ));
     }
     if group.state.epoch > 0 && *promised > group.state.epoch {
-        // Other code matches the words "their state is outdated" in this message; do not change them.
         return Err(format!(
-            "member {member} of {name} has seen epoch {promised}, the controllers only {}: their state is outdated; \
+            "member {member} of {name} has seen epoch {promised}, the controllers only {}: {STATE_OUTDATED}; \
              rebuild them",
             group.state.epoch
         ));

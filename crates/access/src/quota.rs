@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use protocol::bodies::acl::Quotas;
+use protocol::reasons::Rejection;
 
 use crate::account::Privilege;
 
@@ -71,6 +72,13 @@ pub struct QuotaExceeded {
     pub user: Arc<str>,
     pub quota: &'static str,
     pub limit: u64,
+}
+
+impl QuotaExceeded {
+    /// Returns the cause to send with the response. Waiting does not free a connection, so that quota has none.
+    pub fn rejection(&self) -> Option<Rejection> {
+        (self.quota != Meter::CONNECTIONS).then_some(Rejection::RateQuota)
+    }
 }
 
 /// What a user has used of one rate since its meter was created.
@@ -257,6 +265,8 @@ impl Drop for ConnectionPermit {
 
 #[cfg(test)]
 mod tests {
+    use protocol::codes::ResponseCode;
+
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -296,7 +306,7 @@ mod tests {
         assert_eq!(admit(3500, now), Ok(Duration::ZERO));
         let error = admit(9000, now).unwrap_err().to_string();
         assert!(error.starts_with("User:ann exceeds its quota sendBytesPerSecond=1000"), "{error}");
-        assert!(Quotas::is_rate_rejection(&error));
+        assert_eq!(Rejection::read(ResponseCode::SYSTEM_BUSY, None, &error), Some(Rejection::RateQuota));
         assert_eq!(admit(u64::MAX, now + SECOND), Ok(2 * SECOND));
         assert_eq!(meter.delay(Rate::Requests, now), Duration::ZERO);
     }
@@ -334,7 +344,9 @@ mod tests {
         let permits = [meter.connect().unwrap(), meter.connect().unwrap()];
         meter.configure(quotas, false);
         assert_eq!(meter.delay(Rate::SendBytes, now), Duration::ZERO);
-        assert!(!Quotas::is_rate_rejection(&meter.connect().unwrap_err().to_string()));
+        let exceeded = meter.connect().unwrap_err();
+        assert_eq!(exceeded.rejection(), None);
+        assert_eq!(Rejection::read(ResponseCode::SYSTEM_BUSY, None, &exceeded.to_string()), None);
         drop(permits);
         assert!(meter.connect().is_ok());
     }

@@ -7,21 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::bodies::ha_runtime_info::{HaClientRuntimeInfo, HaConnectionRuntimeInfo, HaRuntimeInfo};
 use protocol::bodies::route::MASTER_ID;
 use protocol::bodies::topic_config::perm;
+use protocol::reasons::Warning;
 use serde::Serialize;
-
-use crate::format;
 
 mod expected;
 mod observe;
+mod problem;
 
 pub use expected::{Expected, assess, missing_groups};
 pub use observe::observe;
-
-/// Reasons in a broker's `attention` that are shown but do not make a cluster unhealthy. Every other reason does.
-pub const ADVISORY: [&str; 4] = ["DeadLetters", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
-
-/// The problem of a cluster without registered brokers, which is the normal state of a standby.
-pub const NO_BROKERS: &str = "no broker is registered";
+pub use problem::{BrokerProblem, Notice, NoticeCause, Problem};
 
 /// Java's default: a slave with a smaller gap is in sync. Used if the master reports no HA status.
 const IN_SYNC_BELOW: i64 = 256 << 20;
@@ -53,7 +48,7 @@ pub struct BrokerReport {
     /// Whether the broker is read-only. Java brokers do not report it.
     pub read_only: bool,
     /// Warnings, as in [`client::admin_status::AdminStatus`]. Java brokers report none.
-    pub attention: Vec<String>,
+    pub attention: Vec<Warning>,
     /// `None` if the broker does not support the HA status request.
     pub replication: Option<HaRuntimeInfo>,
     /// Only where controllers elect its group's master.
@@ -108,7 +103,7 @@ impl BrokerReport {
                 Some(full) => full == "true",
                 None => used.is_some_and(|ratio| ratio >= DISK_FULL_RATIO),
             },
-            attention: entries(stat("attention").unwrap_or_default()),
+            attention: Warning::from_stats(stats),
             read_only: permission.is_some_and(|permission| !perm::is_writeable(permission)),
             replication,
             election: Election::read(stats),
@@ -118,24 +113,6 @@ impl BrokerReport {
     fn is_writable(&self) -> bool {
         !self.disk_full && !self.read_only
     }
-}
-
-/// Splits the `attention` statistic into entries of the form `Reason: text`. The text may contain the separator.
-fn entries(attention: &str) -> Vec<String> {
-    let mut entries: Vec<String> = Vec::new();
-    for part in attention.split("; ").filter(|part| !part.is_empty()) {
-        match entries.last_mut().filter(|_| reason(part).is_none()) {
-            Some(last) => *last = format!("{last}; {part}"),
-            None => entries.push(part.to_owned()),
-        }
-    }
-    entries
-}
-
-fn reason(entry: &str) -> Option<(&str, &str)> {
-    entry.split_once(": ").filter(|(reason, _)| {
-        reason.starts_with(char::is_uppercase) && reason.chars().all(char::is_alphanumeric)
-    })
 }
 
 /// The status row of one broker. `None` means unknown.
@@ -174,7 +151,7 @@ pub struct Row {
     /// How many members of the group the name server knows.
     pub members: usize,
     /// Why the broker is unhealthy.
-    pub problem: Option<String>,
+    pub problem: Option<BrokerProblem>,
     #[serde(flatten)]
     pub election: Option<Election>,
 }
@@ -184,10 +161,10 @@ pub struct Row {
 pub struct Status {
     /// By cluster, group and id.
     pub rows: Vec<Row>,
-    /// Descriptions of everything that makes the cluster unhealthy.
-    pub problems: Vec<String>,
+    /// Everything that makes the cluster unhealthy.
+    pub problems: Vec<Problem>,
     /// Warnings that do not make the cluster unhealthy.
-    pub attention: Vec<String>,
+    pub attention: Vec<Notice>,
 }
 
 /// Evaluates the brokers' reports.
@@ -204,7 +181,7 @@ pub fn evaluate(observed: Vec<Observed>) -> Status {
     let expected: Vec<usize> = groups.keys().map(|(cluster, _)| largest(cluster)).collect();
     let mut status = Status { rows: Vec::new(), problems: Vec::new(), attention: Vec::new() };
     if groups.is_empty() {
-        status.problems.push(NO_BROKERS.to_owned());
+        status.problems.push(Problem::NoBrokers);
     }
     for (((cluster, name), members), expected) in groups.into_iter().zip(expected) {
         evaluate_group(&name, members, expected, fixed.contains(&cluster), &mut status);
@@ -225,7 +202,7 @@ fn clusters_with_fixed_masters(observed: &[Observed]) -> BTreeSet<String> {
 }
 
 /// Reports clusters in which no master accepts sends. A single read-only master is normal, for example during a drain.
-fn unwritable_clusters(rows: &[Row]) -> Vec<String> {
+fn unwritable_clusters(rows: &[Row]) -> Vec<Problem> {
     let mut clusters: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
     for master in rows.iter().filter(|row| row.id == MASTER_ID) {
         clusters.entry(&master.cluster).or_default().push(master);
@@ -236,7 +213,7 @@ fn unwritable_clusters(rows: &[Row]) -> Vec<String> {
             && masters.iter().all(|master| master.takes_messages != Some(true))
     });
     let unwritable = clusters.into_keys();
-    unwritable.map(|cluster| format!("{cluster} takes no messages: its masters are read-only")).collect()
+    unwritable.map(|cluster| Problem::ReadOnly { cluster: cluster.to_owned() }).collect()
 }
 
 /// Evaluates one broker group. `expected` is the size of the cluster's largest group, because a manifest gives all
@@ -252,20 +229,22 @@ fn evaluate_group(
     let registered: BTreeSet<i64> = members.iter().map(|member| member.id).collect();
     let elections = || members.iter().filter_map(|member| member.report.as_ref().ok()?.election.as_ref());
     if !registered.contains(&MASTER_ID) {
-        status.problems.push(format!("{name} has no master: only slaves are registered"));
+        status.problems.push(Problem::NoMaster { group: name.to_owned() });
     } else if members.len() < expected {
         let missing =
-            format!("{name} has {} of the {expected} replicas that other broker groups have", members.len());
+            Problem::SmallerThanOthers { group: name.to_owned(), count: members.len(), wanted: expected };
         status.problems.push(missing);
     } else if let Some(wanted) =
         elections().find_map(|known| known.replicas).filter(|wanted| members.len() < *wanted)
     {
-        status.problems.push(format!("{name} has {} of its {wanted} replicas", members.len()));
+        status.problems.push(Problem::MissingReplicas {
+            group: name.to_owned(),
+            count: members.len(),
+            wanted,
+        });
     }
     if elections().filter_map(|known| known.controllers_answer).max() == Some(false) {
-        status
-            .problems
-            .push(format!("{name} reaches no leading controller: a master that fails is not replaced"));
+        status.problems.push(Problem::NoController { group: name.to_owned() });
     }
     let numbered =
         |member| Row { replica: replica(member, &members, has_fixed_masters), ..row(member, members.len()) };
@@ -284,25 +263,24 @@ fn evaluate_group(
     let in_sync = 1 + rows.iter().filter(|row| row.in_sync == Some(true)).count();
     for row in &mut rows {
         row.in_sync_members = (row.id == MASTER_ID && row.reachable && !row.denied).then_some(in_sync);
-        let problem = row.problem.as_ref().map(|problem| format!("{} {problem}", subject(row)));
+        let problem = row.problem.clone().map(|problem| of_broker(row, problem));
         status.problems.extend(problem);
     }
     for (member, row) in members.iter().zip(&mut rows) {
-        for entry in member.report.iter().flat_map(|report| &report.attention) {
-            match reason(entry) {
-                Some((reason, text)) if ADVISORY.contains(&reason) => {
-                    status.attention.push(format!("{name}: {text}"))
-                }
-                Some(_) => {
-                    status.problems.push(format!("{} reports {entry}", subject(row)));
-                    row.problem.get_or_insert_with(|| format!("reports {entry}"));
-                }
-                None => status.attention.push(format!("{name}: {entry}")),
+        for warning in member.report.iter().flat_map(|report| &report.attention).cloned() {
+            if warning.is_advisory() {
+                status
+                    .attention
+                    .push(Notice { group: name.to_owned(), cause: NoticeCause::Reported(warning) });
+            } else {
+                let problem = BrokerProblem::Reports(warning);
+                status.problems.push(of_broker(row, problem.clone()));
+                row.problem.get_or_insert(problem);
             }
         }
     }
-    // All members of a group report the same storage warning.
-    status.attention.dedup();
+    // All members of a group report the same storage warning, older ones only as text.
+    status.attention.dedup_by_key(|notice| notice.to_string());
     status.rows.append(&mut rows);
 }
 
@@ -330,9 +308,9 @@ fn replica(broker: &Observed, group: &[Observed], has_fixed_masters: bool) -> Op
 
 /// Names a broker in a problem, by its replica number or else by its address. With controllers, its broker id may be
 /// the number of another replica.
-fn subject(row: &Row) -> String {
+fn of_broker(row: &Row, problem: BrokerProblem) -> Problem {
     let broker = row.replica.map_or_else(|| row.address.clone(), |replica| replica.to_string());
-    format!("{} {broker} of {}", row.role, row.group)
+    Problem::Broker { group: row.group.clone(), broker, is_master: row.id == MASTER_ID, problem }
 }
 
 /// Checks the sync state set. With controllers it defines which members are in sync, and the master waits for all of
@@ -342,11 +320,10 @@ fn check_sync_state_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], statu
     for row in rows {
         if row.election.as_ref().is_some_and(|election| !missing.remove(&election.member)) {
             row.in_sync = Some(false);
-            row.problem.get_or_insert_with(|| "is not in the sync state set".to_owned());
+            row.problem.get_or_insert(BrokerProblem::NotInSyncStateSet);
         }
     }
-    let waited_for =
-        |member| format!("{name} waits for replica {member}, which is in its sync state set and unavailable");
+    let waited_for = |member| Problem::WaitsForReplica { group: name.to_owned(), replica: member };
     status.problems.extend(missing.into_iter().map(waited_for));
 }
 
@@ -365,19 +342,16 @@ fn row(broker: &Observed, members: usize) -> Row {
         takes_messages: report.filter(|_| broker.id == MASTER_ID).map(BrokerReport::is_writable),
         members,
         problem: match &broker.report {
-            Err(error) if broker.denied => Some(format!("denies access: {error}")),
-            Err(error) => Some(format!("does not answer: {error}")),
-            Ok(report) if report.disk_full && broker.id == MASTER_ID => Some(disk_full_problem(report)),
+            Err(error) if broker.denied => Some(BrokerProblem::Denied(error.clone())),
+            Err(error) => Some(BrokerProblem::Unreachable(error.clone())),
+            Ok(report) if report.disk_full && broker.id == MASTER_ID => {
+                Some(BrokerProblem::DiskFull { used_percent: report.disk_used_percent })
+            }
             Ok(_) => None,
         },
         election: report.and_then(|report| report.election.clone()),
         ..Row::default()
     }
-}
-
-fn disk_full_problem(report: &BrokerReport) -> String {
-    let used = report.disk_used_percent.map(|used| format!("{used} % ")).unwrap_or_default();
-    format!("takes no messages: its disk is {used}full")
 }
 
 /// Fills in a slave's replication lag from its connection on the master.
@@ -392,8 +366,8 @@ fn fill_slave(row: &mut Row, master: &BrokerReport, connection: Option<&HaConnec
         };
         if row.in_sync == Some(false) && row.problem.is_none() {
             row.problem = Some(match master.replication {
-                None => format!("is not in sync: {} behind", format::bytes(gap.unwrap_or(0))),
-                Some(_) => "is not connected to its master".to_owned(),
+                None => BrokerProblem::Behind { lag_bytes: gap.unwrap_or(0), lag_ms: None },
+                Some(_) => BrokerProblem::Disconnected,
             });
         }
         return;
@@ -404,8 +378,8 @@ fn fill_slave(row: &mut Row, master: &BrokerReport, connection: Option<&HaConnec
     row.in_sync = Some(connection.in_sync);
     row.catching_up = connection.catching_up;
     if !connection.in_sync && row.problem.is_none() {
-        let time = connection.lag_millis.map(|ms| format!(" for {}", format::time(ms))).unwrap_or_default();
-        row.problem = Some(format!("is not in sync: {} behind{time}", format::bytes(connection.diff.max(0))));
+        row.problem =
+            Some(BrokerProblem::Behind { lag_bytes: connection.diff.max(0), lag_ms: connection.lag_millis });
     }
 }
 
@@ -460,7 +434,14 @@ fn host(address: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use protocol::reasons::legacy;
+
     use super::*;
+
+    /// Returns findings as JSON has them.
+    pub(super) fn texts(findings: &[impl Serialize]) -> Vec<String> {
+        serde_json::from_value(serde_json::json!(findings)).unwrap()
+    }
 
     fn master(log_end: i64, connections: Vec<HaConnectionRuntimeInfo>) -> Result<BrokerReport, String> {
         let replication =
@@ -525,7 +506,7 @@ mod tests {
             "a waits for replica 2, which is in its sync state set and unavailable",
             "slave 0 of a is not in the sync state set",
         ];
-        assert_eq!(status.problems, expected);
+        assert_eq!(texts(&status.problems), expected);
         assert_eq!(Vec::from_iter(status.rows.iter().map(|row| row.replica)), [Some(1), Some(0)]);
         assert_eq!(status.rows[0].in_sync_members, Some(1));
     }
@@ -539,7 +520,7 @@ mod tests {
         let silent = |id, address| broker("a", id, address, Err("timeout".to_owned()));
         let status = evaluate(vec![silent(0, "h:2"), broker("a", 1, "h:1", Ok(report)), silent(3, "h:3")]);
         let expected = ["master 1 of a does not answer: timeout", "slave 2 of a does not answer: timeout"];
-        assert_eq!(status.problems, expected);
+        assert_eq!(texts(&status.problems), expected);
     }
 
     #[test]
@@ -549,7 +530,7 @@ mod tests {
             let silent = |id, address| broker("a", id, address, Err("timeout".to_owned()));
             let other = broker("b", 0, "h:3", Ok(BrokerReport::read(&stats, None)));
             let problems = evaluate(vec![silent(0, "h:1"), silent(3, "h:2"), other]).problems;
-            problems[..2].join(", ").replace(" does not answer: timeout", "")
+            texts(&problems[..2]).join(", ").replace(" does not answer: timeout", "")
         };
         let elected = [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0")];
         assert_eq!(named(&elected), "master h:1 of a, slave h:2 of a");
@@ -621,7 +602,7 @@ mod tests {
         ];
         assert_eq!(lags(&status), expected);
         assert_eq!(status.rows[0].in_sync_members, Some(2));
-        assert_eq!(status.problems, ["slave 1 of a is not in sync: 990 B behind for 9.9 s"]);
+        assert_eq!(texts(&status.problems), ["slave 1 of a is not in sync: 990 B behind for 9.9 s"]);
     }
 
     #[test]
@@ -655,7 +636,7 @@ mod tests {
         ];
         assert_eq!(lags(&status), expected);
         assert_eq!(
-            status.problems,
+            texts(&status.problems),
             [
                 "slave 1 of a is not connected to its master",
                 "slave 2 of a is not in sync: 500 B behind for 5.0 s",
@@ -669,7 +650,7 @@ mod tests {
             broker("a", 0, "h:1", Err("connect to h:1: refused".to_owned())),
             broker("a", 1, "h:2", slave(900, None)),
         ]);
-        assert_eq!(status.problems, ["master 0 of a does not answer: connect to h:1: refused"]);
+        assert_eq!(texts(&status.problems), ["master 0 of a does not answer: connect to h:1: refused"]);
         assert_eq!((status.rows[0].reachable, status.rows[0].in_sync_members), (false, None));
         assert_eq!(lags(&status)[1], (1, None, None, None));
     }
@@ -681,7 +662,7 @@ mod tests {
             broker("a", 1, "h:2", Err("no answer".to_owned())),
         ]);
         assert_eq!(lags(&status)[1], (1, Some(990), Some(10), Some(true)));
-        assert_eq!(status.problems, ["slave 1 of a does not answer: no answer"]);
+        assert_eq!(texts(&status.problems), ["slave 1 of a does not answer: no answer"]);
     }
 
     #[test]
@@ -695,7 +676,7 @@ mod tests {
         let expected =
             [(0, None, None, None), (1, None, Some(5), Some(true)), (2, None, Some(1 << 30), Some(false))];
         assert_eq!(lags(&status), expected);
-        assert_eq!(status.problems, ["slave 2 of a is not in sync: 1.0 GiB behind"]);
+        assert_eq!(texts(&status.problems), ["slave 2 of a is not in sync: 1.0 GiB behind"]);
     }
 
     #[test]
@@ -707,7 +688,7 @@ mod tests {
             broker("c", 1, "h:4", slave(0, None)),
         ]);
         assert_eq!(
-            status.problems,
+            texts(&status.problems),
             [
                 "b has 1 of the 2 replicas that other broker groups have",
                 "c has no master: only slaves are registered",
@@ -741,7 +722,7 @@ mod tests {
         for (responses, expected) in cases {
             let masters = ["a", "b"].into_iter().zip(responses);
             let status = evaluate(masters.map(|(name, response)| broker(name, 0, "h:1", response)).collect());
-            assert_eq!(status.problems, expected);
+            assert_eq!(texts(&status.problems), expected);
         }
     }
 
@@ -752,8 +733,9 @@ mod tests {
             let master = Ok(BrokerReport::read(&stats.into(), None));
             evaluate(vec![broker("a", 0, "h:1", master), broker("a", 1, "h:2", slave(0, None))])
         };
+        assert_eq!(status("DeletedUnread: G lost messages").problems, []);
         let both = status("DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict");
-        assert_eq!(both.attention, ["a: consumers of G gave up", "a: no verdict"]);
+        assert_eq!(texts(&both.attention), ["a: consumers of G gave up", "a: no verdict"]);
         assert_eq!((both.problems, status("").attention), (Vec::new(), Vec::new()));
     }
 
@@ -761,7 +743,7 @@ mod tests {
     fn a_fault_that_any_broker_reports_is_a_problem_and_a_repair_is_not() {
         let status = |attention: &str| {
             let slave = slave(0, Some("h:5"))
-                .map(|response| BrokerReport { attention: entries(attention), ..response });
+                .map(|response| BrokerReport { attention: legacy::warnings(attention), ..response });
             evaluate(vec![
                 broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
                 broker("a", 1, "h:2", slave),
@@ -769,8 +751,8 @@ mod tests {
         };
         for reason in ["LogDamaged", "PossibleLoss", "TableNearLimit", "OfANewerBroker"] {
             let status = status(&format!("LogRepaired: 4 KiB; from h:1; {reason}: this; do that"));
-            assert_eq!(status.problems, [format!("slave 1 of a reports {reason}: this; do that")]);
-            assert_eq!(status.attention, ["a: 4 KiB; from h:1"]);
+            assert_eq!(texts(&status.problems), [format!("slave 1 of a reports {reason}: this; do that")]);
+            assert_eq!(texts(&status.attention), ["a: 4 KiB; from h:1"]);
         }
     }
 
@@ -783,7 +765,7 @@ mod tests {
             broker("a", 1, "h:2", slave(0, None)),
             other,
         ]);
-        assert_eq!(status.problems, [""; 0]);
-        assert_eq!(evaluate(Vec::new()).problems, ["no broker is registered"]);
+        assert_eq!(texts(&status.problems), [""; 0]);
+        assert_eq!(texts(&evaluate(Vec::new()).problems), ["no broker is registered"]);
     }
 }

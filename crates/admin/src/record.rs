@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
 
-use client::message::{Message, ReceivedMessage, WRONG_CHECKSUM};
+use client::message::{Damage, Message, ReceivedMessage, WRONG_CHECKSUM};
 use client::resend::is_user_property;
 use flate2::write::ZlibEncoder;
 use protocol::message::{SYS_COMPRESSED, SYS_COMPRESSION};
@@ -52,7 +52,7 @@ pub struct Record<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     compression: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    damage: Option<&'a str>,
+    damage: Option<Damage>,
 }
 
 impl<'a> Record<'a> {
@@ -134,7 +134,7 @@ impl Import {
             (None, None) => return Err("the key \"body\" or \"body_hex\" is missing".to_owned()),
         };
         let (body, compression) = match (self.damage.as_deref(), self.compression.unwrap_or(0)) {
-            (Some(WRONG_CHECKSUM), _) => {
+            (Some(damage), _) if damage == WRONG_CHECKSUM.to_string() => {
                 return Err(format!(
                     "the body is damaged ({WRONG_CHECKSUM}); remove the key \"damage\" to send it anyway"
                 ));

@@ -77,12 +77,20 @@ pub async fn pack_next<M: Master>(writer: &Writer<'_, M>) -> Result<bool> {
     // A pack continues the index of the one before it.
     let previous = state.timeline.extents.iter().rfind(|pack| pack.to <= chunks[0].from);
     match (build::build(writer, &state.timeline, chunks).await, previous) {
-        (Err(Error::Damaged(why)), Some(previous))
-            if why.contains(&previous.name) && build_again(writer, previous).await? =>
+        (Err(Error::Damaged(_)), Some(previous))
+            if has_damaged_index(writer, previous).await? && build_again(writer, previous).await? =>
         {
             Ok(true)
         }
         (built, _) => built.map(|()| true),
+    }
+}
+
+/// Returns whether the part of a pack that the next pack continues is damaged.
+async fn has_damaged_index<M: Master>(writer: &Writer<'_, M>, pack: &Extent) -> Result<bool> {
+    match index::read_rows(&writer.group, pack).await {
+        Err(Error::Damaged(_)) => Ok(true),
+        read => read.map(|_| false),
     }
 }
 

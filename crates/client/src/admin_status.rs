@@ -3,6 +3,7 @@
 //! Times are Unix milliseconds, sizes are bytes, offsets are physical offsets. An unknown value is absent, never 0.
 
 use protocol::bodies::archive::ArchiveStatus;
+use protocol::reasons::Warning;
 use serde::{Deserialize, Serialize};
 
 /// The status that a broker reports about itself.
@@ -17,6 +18,10 @@ pub struct AdminStatus {
     /// The current master epoch, if masters are elected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
+    /// The latest epoch that the store has seen, if masters are elected. Controllers that know only an earlier one
+    /// reject the broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promised_epoch: Option<u64>,
     /// Absent until the store has an id.
     pub store_id: Option<String>,
     pub state: StoreState,
@@ -49,8 +54,10 @@ pub struct AdminStatus {
     /// lost write permission still accepts messages (`writeGraceMillis`).
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
-    /// Warnings for an administrator from an otherwise healthy master. Each has the form `<reason>: <text>`, with a
-    /// reason from `docs/troubleshooting.md` and a text that does not contain `; `.
+    /// Warnings for an administrator. Older brokers send only `attention`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
+    /// The same warnings for older readers, each as `Reason: text`.
     #[serde(default)]
     pub attention: Vec<String>,
     /// Absent without an archive, unless the broker is restoring a copy.

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use protocol::bodies::acl::Quotas;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use protocol::reasons::Rejection;
 use protocol::requests::{DecodeExt, EncodeExt};
 use remoting::{CallError, Client, Response};
 use tokio::time::{Instant, sleep};
@@ -73,9 +73,7 @@ impl Call<'_> {
         let deadline = Instant::now() + self.client.quota_wait();
         loop {
             let response = self.client.call(self.code, ext, body, self.timeout).await?;
-            let is_over_quota =
-                matches!(response.code, ResponseCode::SYSTEM_BUSY | ResponseCode::FLOW_CONTROL)
-                    && response.remark.as_deref().is_some_and(Quotas::is_rate_rejection);
+            let is_over_quota = response.rejection() == Some(Rejection::RateQuota);
             if !is_over_quota || Instant::now() >= deadline {
                 return Ok(response);
             }

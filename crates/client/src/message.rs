@@ -13,13 +13,31 @@ use lz4_flex::frame::FrameDecoder as Lz4Decoder;
 use protocol::message::{self, Decoded, Record, SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::{self, names};
 use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
+use serde::{Serialize, Serializer};
 
 use crate::resend::is_user_property;
 
 /// Maximum size of a decompressed body.
 pub const MAX_DECOMPRESSED_BYTES: u64 = 16 << 20;
-/// The `damage` text of a message whose body fails the CRC check.
-pub const WRONG_CHECKSUM: &str = "its checksum is wrong";
+/// The only damage after which a body is not what its producer sent.
+pub const WRONG_CHECKSUM: Damage = Damage::WrongChecksum;
+
+/// Why a stored body cannot be decoded. The texts are the values of `damage` in exported files, so they never change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Damage {
+    #[error("its checksum is wrong")]
+    WrongChecksum,
+    #[error("it is marked as compressed and cannot be decompressed")]
+    InvalidCompression,
+    #[error("it decompresses to more than 16 MiB")]
+    TooLarge,
+}
+
+impl Serialize for Damage {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        out.collect_str(self)
+    }
+}
 
 /// A message to be sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -102,7 +120,7 @@ pub struct ReceivedMessage {
     /// The body, decompressed if necessary.
     pub body: Bytes,
     /// Set if the body is corrupt or cannot be decompressed. `body` then holds the stored bytes.
-    pub damage: Option<&'static str>,
+    pub damage: Option<Damage>,
     /// All properties, the reserved ones too.
     pub properties: Vec<(String, String)>,
     /// The producer's address.
@@ -241,8 +259,7 @@ fn size_of(record: &[u8]) -> usize {
 
 /// Decompresses a body that is flagged as compressed. Detects the codec by its magic bytes, because some clients omit
 /// the codec bits and gzip has none.
-fn decompress(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
-    const FAILED: &str = "it is marked as compressed and cannot be decompressed";
+fn decompress(stored: &Bytes, sys_flag: i32) -> Result<Bytes, Damage> {
     if sys_flag & SYS_COMPRESSED == 0 {
         return Ok(stored.clone());
     }
@@ -250,11 +267,13 @@ fn decompress(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
     match body {
         [0x1f, 0x8b, ..] => read_all(GzDecoder::new(body)),
         [0x04, 0x22, 0x4d, 0x18, ..] => read_all(Lz4Decoder::new(body)),
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => read_all(ZstdDecoder::new(body).map_err(|_| FAILED)?),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            read_all(ZstdDecoder::new(body).map_err(|_| Damage::InvalidCompression)?)
+        }
         _ => read_all(ZlibDecoder::new(body)),
     }
-    .map_err(|_| FAILED)?
-    .ok_or("it decompresses to more than 16 MiB")
+    .map_err(|_| Damage::InvalidCompression)?
+    .ok_or(Damage::TooLarge)
 }
 
 /// Reads a decoder to its end. Returns `None` if the output exceeds [`MAX_DECOMPRESSED_BYTES`].
@@ -366,14 +385,14 @@ mod tests {
         let invalid = [damaged, record(b"plain", SYS_COMPRESSED), record(&bomb, SYS_COMPRESSED), bad_magic];
         let records = [invalid.concat(), record(b"last", 0), truncated.to_vec()].concat();
         let read = read_records(&records, "b");
-        let damages: Vec<Option<&str>> = read.messages.iter().map(|message| message.damage).collect();
+        let damages = Vec::from_iter(read.messages.iter().map(|message| Some(message.damage?.to_string())));
         let expected = [
             Some("its checksum is wrong"),
             Some("it is marked as compressed and cannot be decompressed"),
             Some("it decompresses to more than 16 MiB"),
             None,
         ];
-        assert_eq!(damages, expected);
+        assert_eq!(damages, expected.map(|text| text.map(str::to_owned)));
         assert_eq!((&read.messages[1].body[..], &read.messages[3].body[..]), (&b"plain"[..], &b"last"[..]));
         let unreadable = UnreadableRecords { count: 2, after_offset: 7, problem: "not a whole record" };
         assert_eq!(read.unreadable, Some(unreadable));

@@ -11,9 +11,10 @@ use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::topic_list::TopicList;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use protocol::reasons::Rejection;
 use protocol::requests::{
     BrokerIdentity, DeleteTopicInNamesrv, GetRouteInfo, KvConfigKey, KvConfigReply, NoFields, PutKvConfig,
-    REGISTRATION_PENDING, RegisterBroker, RegisterBrokerReply, SyncKvConfig,
+    RegisterBroker, RegisterBrokerReply, SyncKvConfig,
 };
 use remoting::Client;
 use tokio::time::Instant;
@@ -55,15 +56,17 @@ pub async fn topic_route(client: &Client, topic: &str) -> Result<TopicRouteData,
         zone_name: None,
     };
     let deadline = Instant::now() + STARTUP_RETRY_TIMEOUT;
+    let call = Call { client, code: RequestCode::GET_ROUTEINFO_BY_TOPIC, timeout: TIMEOUT };
+
     loop {
-        match body(client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &header).await {
-            Err(RequestError::Rejected { remark, .. })
-                if remark.contains(REGISTRATION_PENDING) && Instant::now() < deadline =>
-            {
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
-            response => return response,
+        let response = call.send(&header, &[]).await?;
+        if response.code == ResponseCode::SUCCESS {
+            return TopicRouteData::decode(&response.body).map_err(|error| call.unreadable(error));
         }
+        if response.rejection() != Some(Rejection::RegistrationPending) || Instant::now() >= deadline {
+            return Err(call.rejected(response));
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -185,6 +188,7 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use protocol::requests::REGISTRATION_PENDING;
     use remoting::ClientOptions;
 
     use super::*;

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
+use admin::health::{Notice, NoticeCause, Problem};
+
 const RETENTION_MS: i64 = 3_600_000;
 /// Minimum interval between samples. More frequent ones are dropped, which bounds the size of a series.
 const MIN_STEP_MS: i64 = 4_000;
@@ -60,26 +62,23 @@ pub struct MembershipHistory {
 
 impl MembershipHistory {
     /// Records the member count of each group, and reports the groups that had more members within the last hour.
-    pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<String> {
+    pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<Notice> {
         self.members.retain(|_, seen_ms| now_ms - *seen_ms < RETENTION_MS);
         self.members.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
         let peak: BTreeMap<&str, usize> =
             self.members.keys().map(|(group, count)| (group.as_str(), *count)).collect();
-        let fewer = |(group, peak)| {
+        let fewer = |(group, peak): (&str, usize)| {
             let now = members.get(group).copied().unwrap_or(0);
-            (now < peak).then(|| {
-                format!("{group}: registered brokers fell from {peak} to {now} within the last hour")
-            })
+            (now < peak)
+                .then(|| Notice { group: group.to_owned(), cause: NoticeCause::FewerBrokers { peak, now } })
         };
         peak.into_iter().filter_map(fewer).collect()
     }
 
     /// Describes the result of [`Self::vanished_groups`] as health problems.
-    pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
+    pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<Problem> {
         let groups = self.vanished_groups(brokers, now_ms).into_iter();
-        groups
-            .map(|group| format!("{group} was writable within the last hour and is no longer registered"))
-            .collect()
+        groups.map(|group| Problem::VanishedGroup { group }).collect()
     }
 
     /// Records each broker's group and whether it accepts messages. Returns the broker groups that were writable within
@@ -110,6 +109,8 @@ pub fn per_second(counter: &[Point]) -> Vec<Point> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -117,8 +118,8 @@ mod tests {
         let (mut membership, rest) = (MembershipHistory::default(), [("a", 2)].into());
         assert!(membership.missing(&[("a", 1), ("b", 2)].into(), 0).is_empty());
         assert_eq!(
-            membership.missing(&rest, 1),
-            ["b: registered brokers fell from 2 to 0 within the last hour"]
+            json!(membership.missing(&rest, 1)),
+            json!(["b: registered brokers fell from 2 to 0 within the last hour"])
         );
         assert!(membership.missing(&rest, RETENTION_MS).is_empty());
     }
@@ -129,8 +130,8 @@ mod tests {
         membership.vanished(&[("a", Some(true)), ("b", Some(true))], 0);
         assert!(membership.vanished(&[("a", Some(false)), ("b", None)], 1).is_empty());
         assert_eq!(
-            membership.vanished(&[], 2),
-            ["b was writable within the last hour and is no longer registered"]
+            json!(membership.vanished(&[], 2)),
+            json!(["b was writable within the last hour and is no longer registered"])
         );
         assert!(membership.vanished(&[], RETENTION_MS).is_empty());
     }

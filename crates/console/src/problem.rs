@@ -55,7 +55,7 @@ impl Problem {
 
 impl<E: Error + 'static> From<E> for Problem {
     fn from(error: E) -> Problem {
-        let mut problem = Problem::upstream(Text::from_client(&error));
+        let mut problem = Problem::upstream(Text::of_error(&error));
         let mut causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
         match causes.find_map(|cause| cause.downcast_ref()) {
             Some(RequestError::Rejected { code: ResponseCode::NO_PERMISSION, .. }) => {

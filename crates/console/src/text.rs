@@ -11,7 +11,8 @@ use serde::{Serialize, Serializer};
 
 use crate::language::Language;
 
-mod client_sentences;
+mod errors;
+mod health;
 pub mod template;
 
 /// Builds a [`Text`] from an English and a Chinese format string, which capture variables as `format!` does. Further
@@ -34,6 +35,12 @@ pub struct Text {
     chinese: String,
 }
 
+/// A reason of another crate, whose `Display` is English. Implementations match without a wildcard, so that a new
+/// variant does not compile until it is translated.
+pub trait Translate: Display {
+    fn chinese(&self) -> String;
+}
+
 thread_local! {
     /// The language of the string that [`Text::format`] is writing, which its arguments follow.
     static FORMATTING: Cell<Language> = const { Cell::new(Language::English) };
@@ -46,10 +53,9 @@ impl Text {
         Text { english: text.clone(), chinese: text }
     }
 
-    /// Translates a sentence of the `client` crate. One that is not known stays English.
-    pub fn from_client(sentence: impl Display) -> Text {
-        let english = sentence.to_string();
-        Text { chinese: client_sentences::translate(&english), english }
+    /// Returns a reason of another crate in both languages.
+    pub fn of(reason: &impl Translate) -> Text {
+        Text { english: reason.to_string(), chinese: reason.chinese() }
     }
 
     /// Concatenates texts with a separator between them.

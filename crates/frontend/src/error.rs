@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use protocol::codes::ResponseCode;
+use protocol::reasons::Rejection;
 use remoting::Response;
 
 pub type Result<T, E = ResponseError> = std::result::Result<T, E>;
@@ -22,11 +23,13 @@ const CLIENT_ERRORS: [(&str, Code); 6] = [
 pub struct ResponseError {
     pub code: Code,
     pub message: String,
+    /// The cause that a Gantry server gave.
+    pub reason: Option<Rejection>,
 }
 
 impl ResponseError {
     pub fn new(code: Code, message: impl Display) -> ResponseError {
-        ResponseError { code, message: message.to_string() }
+        ResponseError { code, message: message.to_string(), reason: None }
     }
 
     pub fn internal(message: impl Display) -> ResponseError {
@@ -67,7 +70,7 @@ impl ResponseError {
             }
             _ => Code::InternalServerError,
         };
-        ResponseError::new(code, format_args!("{}: {remark}", response.code))
+        ResponseError { code, message: format!("{}: {remark}", response.code), reason: response.rejection() }
     }
 }
 

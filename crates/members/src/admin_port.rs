@@ -16,6 +16,7 @@ use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use planner::observed::{ArchiveRole, Observation, ObservedBroker, ObservedController, StoreState};
 use planner::step::ControllerCommand;
+use protocol::reasons::legacy;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::debug;
@@ -86,7 +87,7 @@ impl AdminPorts {
     }
 
     pub(super) async fn order(&self, at: AdminPort, command: ControllerCommand) -> Result<(), UpdateError> {
-        let text = serde_json::json!(controllers::to_wire(command)).to_string();
+        let text = serde_json::json!(command).to_string();
         let what = format!("send {text} to {}", at.address);
         Self::update_result(
             what,
@@ -192,6 +193,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         broker_id: status.broker_id,
         master: status.role == admin_status::Role::Master && !follows,
         epoch: status.epoch.unwrap_or(0),
+        promised_epoch: status.promised_epoch,
         store_id: status.store_id,
         store: match status.state {
             admin_status::StoreState::Ok => StoreState::Ok,
@@ -212,7 +214,11 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         config_hash: status.config_hash,
         permission: status.permission,
         disk_used_percent: status.disk_used_percent,
-        warnings: status.attention,
+        warnings: if status.warnings.is_empty() {
+            legacy::warnings(&status.attention.join("; "))
+        } else {
+            status.warnings
+        },
         archive,
         has_mqtt_journal: status.has_mqtt_journal,
         may_have_ordered_topics: status.has_ordered_topics != Some(false),
@@ -228,6 +234,7 @@ fn error_text(body: &[u8]) -> String {
 mod tests {
     use std::net::SocketAddr;
 
+    use protocol::reasons::Warning;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio::sync::mpsc;
@@ -280,10 +287,15 @@ mod tests {
         AdminPort { address, token: Token("secret".to_owned()), caller: Default::default() }
     }
 
-    /// The list is duplicated because the two crates share no dependency that could hold it.
     #[test]
-    fn operator_and_gantry_status_agree_on_advisory_warnings() {
-        assert_eq!(planner::faults::ADVISORY, admin::health::ADVISORY);
+    fn warnings_are_typed_unless_the_broker_sends_only_texts() {
+        let mut status: AdminStatus = serde_json::from_str(STATUS).unwrap();
+        status.attention = vec!["LogRepaired: this; that".to_owned()];
+        let untyped = Warning::Other { reason: "LogRepaired".to_owned(), text: "this; that".to_owned() };
+        assert_eq!(convert_status(status.clone()).warnings, [untyped]);
+
+        status.warnings = vec![Warning::LogRepaired];
+        assert_eq!(convert_status(status).warnings, [Warning::LogRepaired]);
     }
 
     #[tokio::test]

@@ -11,9 +11,9 @@ pub(crate) fn convert_status(mut status: wire::ArchiveStatus, is_ready: bool) ->
     // change that often.
     if is_ready
         && status.role == wire::ArchiveRole::Standby
-        && status.reason == Some(wire::ArchiveReason::Restoring)
+        && status.reason == Some(ArchiveReason::Restoring)
     {
-        status.reason = Some(wire::ArchiveReason::Standby);
+        status.reason = Some(ArchiveReason::Standby);
         // With nothing left to read, the message says what the standby waits for.
         if status.lag_bytes != Some(0) {
             status.message.clear();
@@ -29,7 +29,7 @@ pub(crate) fn convert_status(mut status: wire::ArchiveStatus, is_ready: bool) ->
         owner: status.owner,
         claim: status.claim,
         primary_site: status.primary_site,
-        reason: status.reason.map(convert_reason),
+        reason: status.reason,
         message: status.message,
         restorable_from: time(status.restorable_from_ms),
         restorable_to: time(status.restorable_to_ms),
@@ -57,27 +57,6 @@ pub(crate) fn convert_status(mut status: wire::ArchiveStatus, is_ready: bool) ->
     }
 }
 
-fn convert_reason(reason: wire::ArchiveReason) -> ArchiveReason {
-    match reason {
-        wire::ArchiveReason::Backfilling => ArchiveReason::Backfilling,
-        wire::ArchiveReason::ArchiveBehind => ArchiveReason::ArchiveBehind,
-        wire::ArchiveReason::ArchiveUnsupported => ArchiveReason::ArchiveUnsupported,
-        wire::ArchiveReason::ArchiveMismatch => ArchiveReason::ArchiveMismatch,
-        wire::ArchiveReason::ArchiveDamaged => ArchiveReason::ArchiveDamaged,
-        wire::ArchiveReason::ArchiveKeyMissing => ArchiveReason::ArchiveKeyMissing,
-        wire::ArchiveReason::NotRestorable => ArchiveReason::NotRestorable,
-        wire::ArchiveReason::Restoring => ArchiveReason::Restoring,
-        wire::ArchiveReason::Standby => ArchiveReason::Standby,
-        wire::ArchiveReason::HandingOver => ArchiveReason::HandingOver,
-        wire::ArchiveReason::Diverged => ArchiveReason::Diverged,
-        wire::ArchiveReason::ArchiveEmpty => ArchiveReason::ArchiveEmpty,
-        wire::ArchiveReason::ArchiveIncomplete => ArchiveReason::ArchiveIncomplete,
-        wire::ArchiveReason::AwaitingJournal => ArchiveReason::AwaitingJournal,
-        wire::ArchiveReason::AwaitingStandby => ArchiveReason::AwaitingStandby,
-        wire::ArchiveReason::PromotionRefused => ArchiveReason::PromotionRefused,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,7 +65,7 @@ mod tests {
     fn standby_restores_only_until_it_is_ready() {
         let status = wire::ArchiveStatus {
             role: wire::ArchiveRole::Standby,
-            reason: Some(wire::ArchiveReason::Restoring),
+            reason: Some(ArchiveReason::Restoring),
             message: "1 of 2 MiB".to_owned(),
             ..wire::ArchiveStatus::default()
         };

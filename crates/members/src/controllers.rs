@@ -1,7 +1,6 @@
-//! Converts controller status and commands between their wire types and the planner's types.
+//! Converts a controller's status to the planner's types.
 
 use planner::observed::{ObservedController, ObservedElection, ObservedFailover, ObservedPeer};
-use planner::step::ControllerCommand;
 use protocol::bodies::controller_status::{self as wire, ControllerStatus, GroupStatus};
 
 pub(crate) fn convert_status(status: ControllerStatus) -> ObservedController {
@@ -42,22 +41,6 @@ fn election(group: GroupStatus) -> ObservedElection {
             elected_ms: last.elected_ms,
             writable_ms: last.writable_ms,
         }),
-    }
-}
-
-pub(crate) fn to_wire(command: ControllerCommand) -> wire::ControllerCommand {
-    match command {
-        ControllerCommand::Initialize { identity } => wire::ControllerCommand::Initialize { identity },
-        ControllerCommand::Switchover { group, from, to } => {
-            wire::ControllerCommand::Switchover { group, from: Some(from), to: Some(to) }
-        }
-        ControllerCommand::ElectUnclean { group, member } => {
-            wire::ControllerCommand::ElectUnclean { group, member }
-        }
-        ControllerCommand::Forget { group, member, store_id } => {
-            wire::ControllerCommand::Forget { group, member, store_id }
-        }
-        ControllerCommand::ForgetGroup { group } => wire::ControllerCommand::ForgetGroup { group },
     }
 }
 

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use manifest::cluster::status::{Condition, KeyMove};
 use manifest::{Problems, Validated};
+use protocol::reasons::legacy;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -271,20 +272,16 @@ fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
     }));
 
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
-        let mut own: Vec<Finding> = Vec::new();
         // The first part of an unready member's message is the reason why it is not ready.
-        let parts =
-            member.message.iter().flat_map(|message| message.split("; ")).skip(usize::from(!member.ready));
-        for part in parts {
-            match (faults::parse(part), own.last_mut()) {
-                (Some((reason, details)), _) => {
-                    own.push(finding_for_reason(&format!("Pod {}", member.pod), reason, details))
-                }
-                (None, Some(last)) => last.message = format!("{}; {part}", last.message),
-                (None, None) => {}
-            }
+        let warnings = legacy::warnings(member.message.as_deref().unwrap_or_default());
+        let warnings = warnings.iter().skip(usize::from(!member.ready));
+        for warning in warnings.filter(|warning| !warning.reason().is_empty()) {
+            findings.push(finding_for_reason(
+                &format!("Pod {}", member.pod),
+                warning.reason(),
+                &warning.text(),
+            ));
         }
-        findings.append(&mut own);
     }
 
     findings

@@ -1,14 +1,13 @@
-//! Faults that leave every pod running and ready: warnings that brokers report in `attention`, and failovers that may
+//! Faults that leave every pod running and ready: warnings that brokers report, and failovers that may
 //! have lost messages. Conditions, events, alerts and `gantry explain` all use this module.
 
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{GroupStatus, LastFailover};
+use protocol::reasons::Warning;
 
 use crate::desired::Desired;
 use crate::step::Waiting;
 
-/// Reasons that are shown but do not make a cluster unhealthy. Every other reason does, also one from a newer broker.
-pub const ADVISORY: [&str; 4] = ["DeadLetters", LOG_REPAIRED, "StoragePressure", "TransactionsUndecided"];
 pub const LOG_REPAIRED: &str = "LogRepaired";
 pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
 /// Substitute for a reason that this version does not know.
@@ -31,29 +30,20 @@ pub(crate) const BROKER_FAULTS: [(&str, &str, &str); 8] = [
     ("TableNearLimit", "warning", "a metadata table of {{ $labels.pod }} is nearly full"),
 ];
 
-/// Splits an entry of the form `Reason: text`.
-pub(crate) fn parse(entry: &str) -> Option<(&str, &str)> {
-    entry.split_once(": ").filter(|(reason, _)| {
-        reason.starts_with(char::is_uppercase) && reason.chars().all(char::is_alphanumeric)
-    })
-}
-
 /// Returns a broker's faults, most severe first, followed by its repairs, which do not block.
 pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
-    let entries = desired
-        .broker(pod)
-        .into_iter()
-        .flat_map(|response| &response.warnings)
-        .filter_map(|entry| parse(entry));
-    let found =
-        entries.filter_map(|(reason, text)| match BROKER_FAULTS.iter().find(|known| known.0 == reason) {
-            Some((reason, ..)) => Some(Waiting::blocked(reason, format!("{pod}: {text}"))),
-            None if reason == LOG_REPAIRED => Some(Waiting::pending(LOG_REPAIRED, format!("{pod}: {text}"))),
-            None if ADVISORY.contains(&reason) => None,
-            None => Some(Waiting::blocked(UNKNOWN, format!("{pod}: {reason}: {text}"))),
-        });
+    let warnings = desired.broker(pod).into_iter().flat_map(|response| &response.warnings);
+    worst_first(warnings.filter_map(|warning| of_warning(pod, warning)).collect())
+}
 
-    worst_first(found.collect())
+fn of_warning(pod: &str, warning: &Warning) -> Option<Waiting> {
+    let message = format!("{pod}: {}", warning.text());
+    match BROKER_FAULTS.iter().find(|known| known.0 == warning.reason()) {
+        Some((reason, ..)) => Some(Waiting::blocked(reason, message)),
+        None if warning.reason() == LOG_REPAIRED => Some(Waiting::pending(LOG_REPAIRED, message)),
+        None if warning.is_advisory() => None,
+        None => Some(Waiting::blocked(UNKNOWN, format!("{pod}: {warning}"))),
+    }
 }
 
 /// Returns the faults of the whole cluster, most severe first.

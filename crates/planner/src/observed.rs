@@ -18,15 +18,17 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::BrokerRole;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::Condition;
+use protocol::reasons::Warning;
 use serde_json::Value;
 
 use crate::names::ordinal_of;
 use crate::object::ObjectRef;
 use crate::queue_lists::ObservedTopics;
 
-pub use archive::{ArchiveReason, ObservedArchive, ObservedMembership};
+pub use archive::{ObservedArchive, ObservedMembership};
 /// The recorded state of a broker group.
 pub use manifest::cluster::status::{ArchiveRole, GroupState, GroupStatus, PrimaryActivity};
+pub use protocol::bodies::archive::ArchiveReason;
 pub use volumes::{ObservedVolume, volumes_to_read};
 
 /// The result of a query that may have failed.
@@ -316,6 +318,8 @@ pub struct ObservedBroker {
     pub master: bool,
     /// The epoch of its current role, or 0 without elections.
     pub epoch: u64,
+    /// The latest epoch that its store has seen. Older brokers do not report it.
+    pub promised_epoch: Option<u64>,
     pub store_id: Option<String>,
     pub store: StoreState,
     pub ready: bool,
@@ -332,8 +336,8 @@ pub struct ObservedBroker {
     /// Its `brokerPermission`.
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
-    /// Warnings for an administrator that do not affect readiness, each as `Reason: text`.
-    pub warnings: Vec<String>,
+    /// Warnings for an administrator that do not affect readiness.
+    pub warnings: Vec<Warning>,
     /// Absent without an archive, unless the broker is restoring a copy.
     pub archive: Option<ObservedArchive>,
     /// Whether its log has MQTT state.

@@ -308,7 +308,8 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         Some(why_not_ready(response, failure_reason))
     };
 
-    let warnings = response.into_iter().flat_map(|response| response.warnings.iter().cloned());
+    let warnings =
+        response.into_iter().flat_map(|response| response.warnings.iter().map(ToString::to_string));
     let message = Vec::from_iter(not_ready.into_iter().chain(warnings)).join("; ");
     MemberStatus {
         ordinal: to_i32(ordinal),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use manifest::cluster::ClusterStatus;
+pub use protocol::bodies::controller_status::ControllerCommand;
 use serde_json::Value;
 
 use crate::access::SecretWrite;
@@ -120,21 +121,6 @@ pub enum Action {
     },
 }
 
-/// An idempotent command for the controllers. Groups are identified by broker name, and members by ordinal.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ControllerCommand {
-    /// Initializes the controllers' Raft group, with `identity` as its unique id.
-    Initialize { identity: String },
-    /// Switches the master over, if `from` is still the master.
-    Switchover { group: String, from: u32, to: u32 },
-    /// Elects a member that may lack acknowledged messages.
-    ElectUnclean { group: String, member: u32 },
-    /// Removes a member, if it still has this store.
-    Forget { group: String, member: u32, store_id: String },
-    /// Removes a deleted group.
-    ForgetGroup { group: String },
-}
-
 /// Something that the plan is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Waiting {
@@ -145,6 +131,8 @@ pub struct Waiting {
     pub message: String,
     /// Whether an administrator must act.
     pub blocked: bool,
+    /// For a missing or unusable Secret, the path of the manifest field that needs it.
+    pub field: Option<String>,
 }
 
 /// Event reason of the step that stops a group to restart it in mode `Controller`.
@@ -162,15 +150,23 @@ pub(crate) const WRITE_FAILED: &str = "WriteFailed";
 /// Wait reason of a rolling restart that cannot start because too many other clusters are restarting pods.
 pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
 
+/// Wait reason of a rolling restart outside `spec.brokers.rollout.window`.
+pub(crate) const WINDOW_CLOSED: &str = "WindowClosed";
+
 impl Waiting {
     /// Returns a wait that needs an administrator.
     pub fn blocked(reason: &'static str, message: impl Into<String>) -> Waiting {
-        Waiting { reason, message: message.into(), blocked: true }
+        Waiting { reason, message: message.into(), blocked: true, field: None }
     }
 
     /// Returns a wait that ends without an administrator.
     pub(crate) fn pending(reason: &'static str, message: impl Into<String>) -> Waiting {
-        Waiting { reason, message: message.into(), blocked: false }
+        Waiting { reason, message: message.into(), blocked: false, field: None }
+    }
+
+    /// Returns a wait for an administrator that is about one field of the manifest.
+    pub(crate) fn blocked_by(field: &str, reason: &'static str, problem: &str) -> Waiting {
+        Waiting { field: Some(field.to_owned()), ..Waiting::blocked(reason, format!("{field}: {problem}")) }
     }
 
     /// Whether to emit an event when this first appears: it is blocked, it waits for other clusters to restart, or it

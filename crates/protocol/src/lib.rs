@@ -5,6 +5,7 @@
 //! - [`requests`]: custom headers of requests and responses; [`bodies`]: their bodies; [`json`]: fastjson's dialect
 //! - [`message`]: the stored record format; [`properties`]: message properties; [`timer`]: timer messages
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
+//! - [`reasons`]: typed warnings and causes of rejections
 //! - [`signature`]: request signing
 //! - [`pop`]: receipt handles and retry topics for POP
 //! - [`mqtt`]: the requests of gateways, in the [`binary`] encoding
@@ -26,6 +27,7 @@ pub mod names;
 pub mod pop;
 pub mod properties;
 pub mod proxy_header;
+pub mod reasons;
 pub mod requests;
 pub mod signature;
 pub mod timer;

@@ -9,6 +9,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{Decoded, Decoder, ExtWriter, MalformedFrame};
 use protocol::header::{ExtFields, Header};
+use protocol::reasons::Rejection;
 use protocol::requests::EncodeExt;
 
 use crate::handler::Reply;
@@ -140,6 +141,12 @@ impl Response {
     /// Returns one custom field by name. Typed responses decode all fields in one pass instead.
     pub fn field(&self, name: &str) -> Option<Cow<'_, str>> {
         self.fields().get(name)
+    }
+
+    /// Returns why a Gantry server rejected the request, if it says more than the code.
+    pub fn rejection(&self) -> Option<Rejection> {
+        let remark = self.remark.as_deref().filter(|_| self.code != ResponseCode::SUCCESS)?;
+        Rejection::read(self.code, self.field(Rejection::FIELD).as_deref(), remark)
     }
 }
 

@@ -64,7 +64,7 @@ impl Condition {
 }
 
 impl From<ResponseError> for Error {
-    fn from(ResponseError { code, message }: ResponseError) -> Error {
+    fn from(ResponseError { code, message, .. }: ResponseError) -> Error {
         let condition = match code {
             Code::Unauthorized | Code::Forbidden => Condition::Unauthorized,
             Code::TopicNotFound | Code::ConsumerGroupNotFound => Condition::NotFound,

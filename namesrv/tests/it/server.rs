@@ -256,6 +256,7 @@ async fn unknown_topic_and_unknown_code_are_rejected_with_java_remarks() {
     assert_eq!(code, 17);
     assert!(remark.starts_with("No topic route info in name server for the topic: T9\n"), "{remark}");
     assert!(remark.contains(REGISTRATION_PENDING), "brokers may not have had the time to register: {remark}");
+    assert_eq!(response.field("gantryReason").as_deref(), Some("RegistrationPending"));
 
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(3)).await;

@@ -7,6 +7,7 @@ use std::time::Instant;
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::RequestCode;
 use protocol::names::SCHEDULE_TOPIC;
+use protocol::reasons::Warning;
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -70,7 +71,9 @@ pub fn info(broker: &Broker) -> KvTable {
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", broker.store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
-    put("attention", crate::metrics::warnings::all(broker).join("; "));
+    for (key, value) in Warning::to_stats(&crate::metrics::warnings::all(broker)) {
+        put(key, value);
+    }
     table
 }
 

@@ -270,7 +270,7 @@ fn fail(caller: &Caller, pull: &Pull, error: &ResponseError, out: &mut Vec<u8>) 
 
 fn reject(caller: &Caller, error: &ResponseError, out: &mut Vec<u8>) -> Outcome {
     if !caller.oneway {
-        frame::encode(out, &caller.head(error.code, Some(&error.remark)), &protocol::requests::NoFields, b"");
+        frame::encode(out, &caller.head(error.code, Some(&error.remark)), &error.reason, b"");
     }
     Outcome::Responded(error.code)
 }

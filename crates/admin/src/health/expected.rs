@@ -8,7 +8,7 @@ use client::{Connections, broker, controllers, namesrv};
 use protocol::bodies::replicas_info::ReplicasInfo;
 use tokio::time::timeout;
 
-use super::{Observed, Status, evaluate};
+use super::{Observed, Problem, Status, evaluate};
 use crate::format::error_chain;
 use crate::parallel::spawn_all;
 use crate::topics::Admin;
@@ -67,42 +67,34 @@ pub async fn missing_groups(routes: &Routes, expected: Option<Expected>) -> Vec<
     groups
 }
 
-fn compare(status: &Status, expected: Expected) -> Vec<String> {
+fn compare(status: &Status, expected: Expected) -> Vec<Problem> {
     let fewer = expected.groups.iter().filter_map(|(name, wanted)| {
         let is_reported =
-            || status.problems.iter().any(|problem| problem.starts_with(&format!("{name} has ")));
+            || status.problems.iter().any(|problem| problem.incomplete_group() == Some(name.as_str()));
         match status.rows.iter().filter(|row| row.group == *name).count() {
-            0 => Some(missing(name)),
+            0 => Some(Problem::MissingGroup { group: name.clone() }),
             count if count < *wanted && !is_reported() => {
-                Some(format!("{name} has {count} of its {wanted} replicas"))
+                Some(Problem::MissingReplicas { group: name.clone(), count, wanted: *wanted })
             }
             _ => None,
         }
     });
-    fewer.chain(expected.problems).collect()
+    fewer.chain(expected.problems.into_iter().map(Problem::Condition)).collect()
 }
 
-fn compare_elections(status: &Status, elections: &BTreeMap<String, ReplicasInfo>) -> Vec<String> {
+fn compare_elections(status: &Status, elections: &BTreeMap<String, ReplicasInfo>) -> Vec<Problem> {
     let differences = elections.iter().filter_map(|(name, group)| {
         let mut rows = status.rows.iter().filter(|row| row.group == *name).peekable();
         if rows.peek().is_none() {
-            return is_down(group).then(|| missing(name));
+            return is_down(group).then(|| Problem::MissingGroup { group: name.clone() });
         }
         let seen = rows.filter_map(|row| Some(row.election.as_ref()?.epoch)).max()?;
         // 0 is before the first election; the response caps an epoch at the largest value of 32 bits.
         let known = group.master_epoch;
-        (known > 0 && known < i32::MAX && seen > u64::from(known.unsigned_abs())).then(|| {
-            format!(
-                "StateLost: {name} is in epoch {seen} and the controllers know only {known}, so a master that fails is not \
-                 replaced; rebuild the controllers"
-            )
-        })
+        (known > 0 && known < i32::MAX && seen > u64::from(known.unsigned_abs()))
+            .then(|| Problem::StateLost { group: name.clone(), seen, known })
     });
     differences.collect()
-}
-
-fn missing(group: &str) -> String {
-    format!("{group} is missing: none of its brokers is registered")
 }
 
 /// A group with live members that is not registered here may belong to other name servers.
@@ -110,13 +102,13 @@ fn is_down(group: &ReplicasInfo) -> bool {
     !group.in_sync_replicas.iter().chain(&group.not_in_sync_replicas).any(|replica| replica.alive)
 }
 
-async fn check_name_servers(routes: &Routes) -> Vec<String> {
+async fn check_name_servers(routes: &Routes) -> Vec<Problem> {
     let check = |address: &String| {
         let (connections, address) = (routes.connections().clone(), address.clone());
         async move {
             let call = async { namesrv::cluster_info(&connections.to(&address).await?).await };
             let error = call.await.err().filter(|error| error.response_code().is_none())?;
-            Some(format!("name server {address} does not answer: {}", error_chain(&error)))
+            Some(Problem::NameServerUnreachable { address, error: error_chain(&error) })
         }
     };
     spawn_all(routes.name_servers().iter().map(check)).await.into_iter().flatten().collect()
@@ -139,6 +131,7 @@ mod tests {
     use protocol::bodies::replicas_info::Replica;
 
     use super::super::BrokerReport;
+    use super::super::tests::texts;
     use super::*;
 
     /// Group `a` with its master alone, in epoch 3.
@@ -156,7 +149,7 @@ mod tests {
     fn missing_groups_and_members_are_reported() {
         let groups = [("a".to_owned(), 2), ("b".to_owned(), 2)].into();
         assert_eq!(
-            compare(&status(), Expected { groups, problems: vec!["more".to_owned()] }),
+            texts(&compare(&status(), Expected { groups, problems: vec!["more".to_owned()] })),
             ["a has 1 of its 2 replicas", "b is missing: none of its brokers is registered", "more"]
         );
     }
@@ -166,7 +159,7 @@ mod tests {
         let problems = |name: &str, master_epoch, alive| {
             let in_sync_replicas = vec![Replica { alive, ..Replica::default() }];
             let group = ReplicasInfo { master_epoch, in_sync_replicas, ..ReplicasInfo::default() };
-            compare_elections(&status(), &[(name.to_owned(), group)].into()).concat()
+            texts(&compare_elections(&status(), &[(name.to_owned(), group)].into())).concat()
         };
         assert_eq!(problems("b", 1, false), "b is missing: none of its brokers is registered");
         assert!(

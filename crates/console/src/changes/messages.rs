@@ -75,7 +75,7 @@ pub async fn resend(ctx: &RequestContext) -> Result<Change> {
             "这条消息仍在定时队列中；请按 ID 查询，再重发已投递的那一条"
         )));
     }
-    check(&message, &[]).map_err(Text::from_client).map_err(Problem::conflict)?;
+    check(&message, &[]).map_err(Text::verbatim).map_err(Problem::conflict)?;
     let summary = Summary::of(&message);
     let preview = Preview {
         title: t!("Resend message {id}", "重新发送消息 {id}", id = summary.id),
@@ -183,19 +183,19 @@ async fn send_copy(reader: &Reader, search: &Search, summary: &Summary, is_group
         return Ok(t!("was resent before", "此前已重发"));
     }
     let message = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
-    check(&message, &[]).map_err(Text::from_client).map_err(Problem::conflict)?;
+    check(&message, &[]).map_err(Text::verbatim).map_err(Problem::conflict)?;
     check_target(reader, topic).await?;
     if is_group_only {
         send_to_group(reader, summary, false).await?;
         return Ok(stored(&summary.broker, &summary.copy_id));
     }
     let source =
-        verify(search, &message, topic).await.map_err(|error| Problem::upstream(Text::from_client(error)))?;
+        verify(search, &message, topic).await.map_err(|error| Problem::upstream(Text::verbatim(error)))?;
     let source = source.ok_or_else(|| {
         Problem::conflict(t!(
             "{why}; if it belongs there, use gantry message resend ID --to {topic}",
             "{why}；如果确认它属于该主题，请运行 gantry message resend ID --to {topic}",
-            why = Text::from_client(unverified(topic))
+            why = Text::verbatim(unverified(topic))
         ))
     })?;
     deliver(reader, if is_letter { copy_id(&message) } else { unique_key() }, &to_new_message(&source, topic))
@@ -232,7 +232,7 @@ async fn send_to_group(reader: &Reader, letter: &Summary, dry_run: bool) -> Resu
     let cluster = reader.cluster().await?;
     let sent = resend_to_group(reader.connections(), &cluster.brokers, &letter.broker, &request).await;
     sent.map_err(|error| match error {
-        ResendError::Undeliverable(why) => Problem::conflict(Text::from_client(why)),
+        ResendError::Undeliverable(why) => Problem::conflict(Text::verbatim(why)),
         ResendError::Failed(error) => error.into(),
     })
 }
@@ -252,9 +252,7 @@ async fn load_stored(ctx: &RequestContext, topic: &str, location: &str) -> Resul
 async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
     ensure_user_topic(reader, topic).await?;
     match reader.routes.refresh(topic).await {
-        Err(error @ client::routes::RouteError::NoTopic(_)) => {
-            Err(Problem::not_found(Text::from_client(error)))
-        }
+        Err(error @ client::routes::RouteError::NoTopic(_)) => Err(Problem::not_found(Text::of(&error))),
         route => Ok(route.map(drop)?),
     }
 }

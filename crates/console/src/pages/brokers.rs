@@ -94,7 +94,7 @@ pub async fn show(ctx: &RequestContext, group: &str, id: &str) -> Result<Page> {
     let html = html! {
         .actions { (badge(Tone::Plain, role(row))) (state(row)) span.mono { (row.address) } }
         .stack { @if let Some(problem) = &row.problem {
-            (notice(Tone::Bad, t!("This broker {problem}", "该 Broker：{problem}", problem = Text::from_client(problem)), Text::default()))
+            (notice(Tone::Bad, t!("This broker {problem}", "该 Broker：{problem}", problem = Text::of(problem)), Text::default()))
         } }
         (tiles(&[
             (t!("Messages in/s", "生产 TPS"), rate(runtime_info.and_then(rate_in))), (t!("Messages out/s", "消费 TPS"), rate(runtime_info.and_then(rate_out))),

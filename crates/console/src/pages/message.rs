@@ -20,7 +20,7 @@ use crate::view::{Tone, badge, body, card, link, notice, or_unknown, pairs, tabl
 pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
     let message = ctx.reader().message(topic, broker, number("offset", log_offset)?).await?;
     let tracks = ctx.optional(ctx.reader().tracks(&message).await).map(|tracks| {
-        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(Text::from_client)));
+        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(Text::of)));
         tracks.groups
     });
     let (summary, (body_card, json_form)) = (Summary::of(&message), body_card(ctx, &message.body)?);
@@ -45,7 +45,7 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
             a.button href={ (summary.path) "/body" } download={ (topic) "-" (message.queue_id) "-" (message.queue_offset) ".bin" } { (t!("Download body", "下载消息体")) }
             a.button href={ "/messages?q=" (encode(&message.id)) } { (t!("All records with this ID", "该 ID 的全部记录")) }
         }
-        @if let Some(damage) = message.damage { (notice(Tone::Bad, t!("The body is shown as it is stored", "消息体按存储的原始字节显示"), Text::from_client(damage))) }
+        @if let Some(damage) = message.damage { (notice(Tone::Bad, t!("The body is shown as it is stored", "消息体按存储的原始字节显示"), Text::of(&damage))) }
         .columns {
             (card(t!("Who has consumed it", "消费情况"), or_unknown(tracks.map(|tracks| table(&[t!("Consumer group", "消费者组"), t!("State", "状态"), t!("#Failures", "失败次数")], t!("No consumer group subscribes to this topic.", "暂无消费者组订阅该主题。"), html! {
                 @for track in &tracks {
@@ -63,7 +63,7 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
                 }
                 dt { (t!("Producer address", "生产者地址")) } dd { (message.born_host.ip().to_string()) }
                 dt { (t!("Offset message ID", "位点消息 ID")) } dd.mono { (message.offset_id()) }
-                @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::from_client(origin)) } }
+                @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::verbatim(origin)) } }
             } }))
         }
         (body_card)

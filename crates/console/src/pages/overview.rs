@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::health::{Notice, NoticeCause};
 use maud::{Markup, html};
 use serde_json::json;
 
@@ -108,7 +109,7 @@ pub fn health_banner(
                 } @else {
                     .notice.bad {
                         strong { (t!("The cluster needs attention", "集群存在异常")) }
-                        @for problem in &status.problems { p { (Text::from_client(problem)) } }
+                        @for problem in &status.problems { p { (Text::of(problem)) } }
                         @if let Some(explanation) = unready { p { (explanation.cluster) ": " (explanation.headline) } }
                     }
                 }
@@ -124,20 +125,23 @@ pub fn health_banner(
 
 /// Renders warnings, merging those that several broker groups report. Replaces a CLI hint with a link if the console
 /// has a page for it.
-fn warnings(found: &[String]) -> Markup {
-    let mut brokers: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for line in found {
-        let (broker, text) = line.split_once(": ").unwrap_or(("", line));
-        brokers.entry(text).or_default().push(broker);
+fn warnings(found: &[Notice]) -> Markup {
+    let mut dead_letters = BTreeSet::new();
+    let mut brokers: BTreeMap<Text, Vec<&str>> = BTreeMap::new();
+    for Notice { group, cause } in found {
+        match cause {
+            // The reason also identifies the untyped warning of an older broker.
+            NoticeCause::Reported(warning) if warning.reason() == "DeadLetters" => {
+                dead_letters.insert(Text::describe_warning(warning));
+            }
+            _ => brokers.entry(Text::of(cause)).or_default().push(group),
+        }
     }
+
     html! { .notice.warn {
         strong { (t!("Warnings", "警告")) }
-        @for (text, brokers) in brokers {
-            @match text.split_once(", see gantry dead-letters") {
-                Some((text, _)) => p.sentence { a href="/dead-letters" { (Text::from_client(text)) } },
-                None => p { (brokers.join(", ")) (t!(": ", "：")) (Text::from_client(text)) },
-            }
-        }
+        @for text in dead_letters { p.sentence { a href="/dead-letters" { (text) } } }
+        @for (text, brokers) in brokers { p { (brokers.join(", ")) (t!(": ", "：")) (text) } }
     } }
 }
 

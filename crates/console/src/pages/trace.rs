@@ -21,7 +21,7 @@ pub async fn section(ctx: &RequestContext, id: &str) -> (Value, Markup) {
     let events = found.as_ref().map(|trace| trace.as_ref().map_or(&[][..], |trace| &trace.events));
     let if_empty = match &found {
         Some(Some(trace)) => {
-            ctx.record_warnings(&Vec::from_iter(trace.unreachable.iter().map(Text::from_client)));
+            ctx.record_warnings(&Vec::from_iter(trace.unreachable.iter().map(Text::of)));
             if trace.is_truncated {
                 ctx.record_warnings(&[t!(
                     "the message has more trace records than a broker returns; the oldest are missing",

@@ -11,7 +11,6 @@ use futures::future::join_all;
 use protocol::bodies::archive::ArchiveStatus;
 use protocol::bodies::connection::ProducerTableInfo;
 use protocol::bodies::route::MASTER_ID;
-use protocol::codes::ResponseCode;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
@@ -69,11 +68,11 @@ impl Reader {
             });
             let runtime_info: BTreeMap<String, Properties> = responded.collect();
             // Missing permissions of the viewer are not a cluster health problem.
-            let mut errors = observed.iter().filter_map(|broker| broker.report.as_ref().err());
+            let mut denied = observed.iter().filter(|broker| broker.denied);
             if runtime_info.is_empty()
-                && let Some(denial) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
+                && let Some(denial) = denied.find_map(|broker| broker.report.as_ref().err())
             {
-                return Err(Problem::forbidden(Text::from_client(denial)));
+                return Err(Problem::forbidden(Text::verbatim(denial)));
             }
             let masters = observed.iter().filter(|broker| broker.id == MASTER_ID);
             let stored: Option<f64> = masters.map(|master| rate_in(runtime_info.get(&master.address)?)).sum();

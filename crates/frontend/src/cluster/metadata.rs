@@ -10,7 +10,8 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
-use protocol::requests::{Fields, NoFields, REGISTRATION_PENDING};
+use protocol::reasons::Rejection;
+use protocol::requests::{Fields, NoFields};
 use tokio::time::Instant;
 
 use super::server::{Failure, Request, numeric_field};
@@ -88,7 +89,7 @@ impl Cluster {
         let route: TopicRouteData = result.map_err(|error| match &old {
             // Not a deletion: the name server has just started, or the topic's brokers are restarting.
             Some(old)
-                if error.message.contains(REGISTRATION_PENDING)
+                if error.reason == Some(Rejection::RegistrationPending)
                     || old.brokers.iter().any(|broker| self.is_unavailable(&broker.broker_name)) =>
             {
                 ResponseError::internal(error.message)

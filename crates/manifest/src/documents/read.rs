@@ -68,7 +68,7 @@ pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problem
     for problem in &mut problems.0 {
         // Never quote the value: the user may have put the password itself there.
         if problem.path.starts_with("spec.password")
-            || (kind == Kind::User && problem.text.starts_with("unknown field"))
+            || (kind == Kind::User && problem.text.starts_with(null_keys::UNKNOWN))
         {
             problem.value = None;
         }

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value, json};
 
 use crate::cluster::schema::{DURATION_PATTERN, LONG_DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
+use crate::null_keys::UNKNOWN;
 use crate::problem::{Problem, Problems, child};
 use crate::suggest::nearest;
 use crate::support::{self, REPLACED, RESERVED};
@@ -239,12 +240,12 @@ fn unknown_field(fields: &Value, path: &str, name: &str) -> String {
     }
     let known = fields.as_object().map(Map::keys).into_iter().flatten().map(String::as_str);
     if let Some(guess) = nearest(name, known.clone()) {
-        return format!("unknown field, did you mean {guess}?");
+        return format!("{UNKNOWN}, did you mean {guess}?");
     }
     let parent = path.strip_suffix(name).unwrap_or(path);
     let allowed: Vec<&str> =
         known.filter(|name| !support::is_unsupported(&format!("{parent}{name}"))).collect();
-    format!("unknown field; allowed are {}", allowed.join(", "))
+    format!("{UNKNOWN}; allowed are {}", allowed.join(", "))
 }
 
 fn not_a_choice(allowed: &[&str], text: &str) -> String {

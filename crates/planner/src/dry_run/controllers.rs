@@ -136,7 +136,8 @@ impl Controllers {
     pub(super) fn execute(&mut self, command: ControllerCommand) {
         match command {
             ControllerCommand::Initialize { identity } => self.identity = Some(identity),
-            ControllerCommand::Switchover { group, to: member, .. }
+            ControllerCommand::Switchover { to: None, .. } => unreachable!("a plan names the successor"),
+            ControllerCommand::Switchover { group, to: Some(member), .. }
             | ControllerCommand::ElectUnclean { group, member } => {
                 let election = self.groups.entry(group).or_default();
                 election.master = Some(member);

@@ -14,7 +14,7 @@ use crate::names::format_groups;
 use crate::object::{Kind, Object};
 use crate::observed::{Observed, ObservedCluster};
 use crate::queue_lists::affected;
-use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, Waiting};
+use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, WINDOW_CLOSED, Waiting};
 use objects::{Change, ObjectChange};
 
 pub mod objects;
@@ -370,7 +370,7 @@ fn waits(dry_run: &DryRun) -> Vec<Wait> {
         TimelineEntry::Step(_) => None,
     });
     let blocked = recorded.clone().filter(|waiting| waiting.blocked);
-    let window = recorded.filter(|waiting| waiting.message.contains("spec.brokers.rollout.window"));
+    let window = recorded.filter(|waiting| waiting.reason == WINDOW_CLOSED);
 
     let mut waits: Vec<Wait> = Vec::new();
     for waiting in blocked.chain(window).chain(&dry_run.waiting) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, PrimaryActivity};
+use protocol::bodies::archive::ArchiveReason;
 
 use crate::desired::Desired;
 use crate::observed::{ObservedBroker, StoreState};
@@ -57,56 +58,6 @@ pub struct ObservedMembership {
     pub next_index: u32,
     /// Grows with the archive.
     pub entries: u64,
-}
-
-/// Why a broker is not simply archiving, most severe first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ArchiveReason {
-    Diverged,
-    ArchiveDamaged,
-    ArchiveMismatch,
-    ArchiveKeyMissing,
-    ArchiveUnsupported,
-    NotRestorable,
-    PromotionRefused,
-    ArchiveEmpty,
-    ArchiveIncomplete,
-    AwaitingJournal,
-    ArchiveBehind,
-    AwaitingStandby,
-    HandingOver,
-    Restoring,
-    Backfilling,
-    Standby,
-}
-
-impl ArchiveReason {
-    /// Returns the reason of the condition `Archived`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Diverged => "Diverged",
-            Self::ArchiveEmpty => "ArchiveEmpty",
-            Self::ArchiveIncomplete => "ArchiveIncomplete",
-            Self::AwaitingJournal => "AwaitingJournal",
-            Self::AwaitingStandby => "AwaitingStandby",
-            Self::PromotionRefused => "PromotionRefused",
-            Self::ArchiveDamaged => "ArchiveDamaged",
-            Self::ArchiveMismatch => "ArchiveMismatch",
-            Self::ArchiveKeyMissing => "ArchiveKeyMissing",
-            Self::ArchiveUnsupported => "ArchiveUnsupported",
-            Self::NotRestorable => "NotRestorable",
-            Self::ArchiveBehind => "ArchiveBehind",
-            Self::HandingOver => "HandingOver",
-            Self::Restoring => "Restoring",
-            Self::Backfilling => "Backfilling",
-            Self::Standby => "Standby",
-        }
-    }
-
-    /// Whether it is a fault, and not a step of normal operation.
-    pub fn is_problem(self) -> bool {
-        self <= Self::ArchiveBehind
-    }
 }
 
 impl ObservedBroker {

@@ -1,5 +1,7 @@
 //! Determines each group's master and epoch from the controllers' leader or, if there is no leader, from the brokers.
 
+use protocol::reasons::legacy;
+
 use crate::desired::Desired;
 use crate::labels::{CONTROLLER_MODE, GROUP};
 use crate::names::ordinal_of;
@@ -7,10 +9,6 @@ use crate::object::Kind;
 use crate::observed::members::{ObservedStatefulSet, child};
 use crate::observed::{GroupMaster, ObservedBroker, ObservedController, ObservedElection, ObservedPod};
 use crate::resources::live_config;
-
-/// From the controllers' rejection of a broker that has seen a later epoch. Such a broker is not registered, so it reports
-/// this as its reason and no epoch.
-const REJECTED_AS_AHEAD: &str = "their state is outdated";
 
 impl<'a> Desired<'a> {
     /// Returns a broker's status, if it responded.
@@ -114,8 +112,14 @@ impl<'a> Desired<'a> {
     pub(crate) fn outdated_epoch(&self, group: u32) -> Option<u64> {
         // Rebuilt controllers are at epoch 0 until all members have registered.
         let known = self.election(group).map(|election| election.epoch).filter(|epoch| *epoch > 0)?;
-        let is_ahead =
-            |response: &ObservedBroker| response.epoch > known || response.reason.contains(REJECTED_AS_AHEAD);
+
+        // The controllers reject the registration of such a broker, so after a restart it has no role with an epoch.
+        let is_rejected = |response: &ObservedBroker| match response.promised_epoch {
+            // A broker that follows an archive has the epochs of another site, and does not register.
+            Some(promised) => promised > known && !response.follows(),
+            None => legacy::is_ahead_of_controllers(&response.reason),
+        };
+        let is_ahead = |response: &ObservedBroker| response.epoch > known || is_rejected(response);
         self.responses_of(group).any(|(_, response)| is_ahead(response)).then_some(known)
     }
 

@@ -284,10 +284,10 @@ fn source<'a>(
     remedy: &str,
 ) -> Result<Option<&'a ObservedSecret>, Waiting> {
     let missing =
-        || Waiting::blocked("SecretMissing", format!("{field}: there is no Secret {name}: {remedy}"));
+        || Waiting::blocked_by(field, "SecretMissing", &format!("there is no Secret {name}: {remedy}"));
     desired.observed.secrets.get(name).map(|found| found.as_ref().ok_or_else(missing)).transpose()
 }
 
 fn unusable(field: &str, name: &str, why: &str) -> Waiting {
-    Waiting::blocked("SecretUnusable", format!("{field}: Secret {name} cannot be used: {why}"))
+    Waiting::blocked_by(field, "SecretUnusable", &format!("Secret {name} cannot be used: {why}"))
 }

@@ -24,7 +24,7 @@ pub(super) fn switchover(desired: &Desired, index: u32, from: u32, to: u32, why:
     let names = &desired.names;
     let reason = format!("{} hands over to {}: {why}", names.broker(index, from), names.broker(index, to));
     let group = manifest::group_name(desired.validated, index);
-    command(desired, ControllerCommand::Switchover { group, from, to }, reason)
+    command(desired, ControllerCommand::Switchover { group, from: Some(from), to: Some(to) }, reason)
 }
 
 /// Returns the members that can become the master, best first. They must be in sync and not about to be scaled in.

@@ -61,9 +61,10 @@ pub(super) fn plan(desired: &Desired, outcome: &mut Outcome) {
     outcome.key_moves = blocked.into_iter().chain(waits).chain(active).take(MAX_LISTED_TOPICS).collect();
     if let Some(first) = outcome.key_moves.first() {
         // It explains more than the wait of a drain, which conditions would otherwise show.
-        outcome
-            .waiting
-            .insert(0, Waiting { reason: MOVING_KEYS, message: first.message.clone(), blocked: is_blocked });
+        outcome.waiting.insert(
+            0,
+            Waiting { reason: MOVING_KEYS, message: first.message.clone(), blocked: is_blocked, field: None },
+        );
     }
 
     for (kind, mut changes) in changes {

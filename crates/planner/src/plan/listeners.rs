@@ -30,7 +30,12 @@ pub(super) fn report_unreachable(desired: &Desired, members: &ObservedMembers, o
             let Some((message, blocked)) = describe(desired, listener, cause, &missing) else { continue };
             if reported.insert(message.clone()) {
                 let message = format!("listener {}: {message}", listener.name);
-                outcome.waiting.push(Waiting { reason: "ListenerWithoutAddress", message, blocked });
+                outcome.waiting.push(Waiting {
+                    reason: "ListenerWithoutAddress",
+                    message,
+                    blocked,
+                    field: None,
+                });
             }
         }
     }

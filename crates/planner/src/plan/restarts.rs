@@ -23,7 +23,7 @@ use crate::observed::members::{ObservedGroup, ObservedMembers};
 use crate::observed::{GroupMaster, ObservedPod};
 use crate::plan::outcome::{Outcome, running_groups};
 use crate::resources;
-use crate::step::{Action, Disruption, NOT_ITS_TURN, Step, Waiting};
+use crate::step::{Action, Disruption, NOT_ITS_TURN, Step, WINDOW_CLOSED, Waiting};
 
 /// Time for all nodes to route Service traffic to a pod after it becomes ready.
 const ENDPOINT_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
@@ -123,7 +123,7 @@ fn others_restart(desired: &Desired) -> Option<Waiting> {
 fn window_is_closed(desired: &Desired) -> Option<Waiting> {
     let windows = &desired.spec().brokers.rollout.window;
     match window::closed_window(windows, desired.now) {
-        Ok(closed) => closed.map(|text| Waiting::pending("WindowClosed", text)),
+        Ok(closed) => closed.map(|text| Waiting::pending(WINDOW_CLOSED, text)),
         Err(text) => Some(Waiting::blocked("InvalidSpec", format!("spec.brokers.rollout.window: {text}"))),
     }
 }

@@ -413,7 +413,7 @@ mod tests {
     fn slaves_restart_first_and_master_only_after_producers_have_left() {
         use Disruption::{MemberLoss, WritePause};
         let far = Member { lag: Some(9), ..old() };
-        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
+        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true, field: None };
         type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Disruption)>, Vec<u32>);
         let cases: Vec<Row> = vec![
             ("nothing to do", vec![group(0, vec![good(), good()])], rules(), None, vec![]),
@@ -672,7 +672,7 @@ mod tests {
     fn slave_required_for_acks_restarts_like_a_master() {
         use Disruption::{MemberLoss, WritePause};
         let two = || Rules { acks: 2, ..rules() };
-        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true };
+        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true, field: None };
         let supervised = || Rules { hold_masters: Some(held.clone()), ..two() };
         let other = || group(1, vec![good(), good()]);
         let of = |master, slave| group(0, vec![master, slave]);

@@ -92,7 +92,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
 
         let message = format!("broker group {index}: {message}");
         let blocked = !["Draining", MOVING_KEYS, "ObservationFailed"].contains(&reason);
-        outcome.waiting.push(Waiting { reason, message, blocked });
+        outcome.waiting.push(Waiting { reason, message, blocked, field: None });
     }
 }
 

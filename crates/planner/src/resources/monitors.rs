@@ -2,6 +2,7 @@
 //!
 //! Each alert's description is the remedy of its reason in `status/reasons.rs`.
 
+use protocol::reasons::Warning;
 use serde_json::{Value, json};
 
 use crate::access::SERVERS;
@@ -253,7 +254,8 @@ fn fault_alerts<'a>(namespace: &str, brokers: &str, names: &'a [String]) -> Vec<
         summary,
     }));
 
-    let known = [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
+    let known =
+        [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &Warning::ADVISORY].concat().join("|");
     alerts.push(Alert {
         name: "GantryBrokerFault",
         reason: faults::UNKNOWN,

@@ -1194,7 +1194,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: f5cefdb6b22967f6
+    gantry.rs/intent-hash: 95f7c763790d3d80
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1488,7 +1488,7 @@ spec:
         runbook_url: docs/troubleshooting.md#brokerfault
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
       expr: >-
-        gantry_broker_attention{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
+        gantry_broker_attention{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         namespace: default

@@ -1717,7 +1717,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: a17a3863940d6715
+    gantry.rs/intent-hash: e901b5d1c5a35cb0
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -2012,7 +2012,7 @@ spec:
         runbook_url: docs/troubleshooting.md#brokerfault
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
       expr: >-
-        gantry_broker_attention{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
+        gantry_broker_attention{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         namespace: messaging

@@ -2065,7 +2065,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7110a48d5562d8f1
+    gantry.rs/intent-hash: 963836884036a93f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2359,7 +2359,7 @@ spec:
         runbook_url: docs/troubleshooting.md#brokerfault
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
       expr: >-
-        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         namespace: default

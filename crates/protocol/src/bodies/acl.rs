@@ -63,11 +63,6 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    /// Returns whether a response's remark says that a quota on a rate has rejected the request, which then had no effect.
-    pub fn is_rate_rejection(remark: &str) -> bool {
-        remark.split_once(" exceeds its quota ").is_some_and(|(_, quota)| quota.contains("PerSecond="))
-    }
-
     /// Returns whether no quota is set.
     pub fn is_empty(&self) -> bool {
         *self == Quotas::default()

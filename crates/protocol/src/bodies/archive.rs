@@ -128,39 +128,68 @@ pub enum PrimaryActivity {
     Unknown,
 }
 
-/// The variant names are the reasons of the condition `Archived`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// Why a broker is not simply archiving, most severe first. The variant names are the reasons of the condition `Archived`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ArchiveReason {
-    /// The log that existed before the archive is being uploaded.
-    Backfilling,
-    /// The storage does not respond, rejects requests or is too slow.
-    ArchiveBehind,
-    /// The storage cannot create an object only if it is absent, or the archive has a later format.
-    ArchiveUnsupported,
-    /// The archive belongs to another cluster or to another log.
-    ArchiveMismatch,
-    /// An object is missing or does not match its checksum.
-    ArchiveDamaged,
-    /// The encryption key is missing or wrong.
-    ArchiveKeyMissing,
-    /// The requested time or broker group is not in the archive, or the store cannot take it.
-    NotRestorable,
-    /// The log is being read from the archive.
-    Restoring,
-    /// The broker has caught up with another cluster's archive.
-    Standby,
-    /// The master has stopped accepting messages, so that the other site can take over.
-    HandingOver,
     /// Another cluster was promoted, and the log has messages that the archive lacks.
     Diverged,
+    /// An object is missing or does not match its checksum.
+    ArchiveDamaged,
+    /// The archive belongs to another cluster or to another log.
+    ArchiveMismatch,
+    /// The encryption key is missing or wrong.
+    ArchiveKeyMissing,
+    /// The storage cannot create an object only if it is absent, or the archive has a later format.
+    ArchiveUnsupported,
+    /// The requested time or broker group is not in the archive, or the store cannot take it.
+    NotRestorable,
+    /// A promotion to `restoreTime` was requested while the owner still wrote. The request has no effect any more.
+    PromotionRefused,
     /// A standby finds no archive of its broker group at the URL.
     ArchiveEmpty,
     /// An entry or object is missing, so the archive can be read only up to `restorable_to_ms`.
     ArchiveIncomplete,
     /// The broker may have been displaced and cannot read the journal, so it neither serves nor registers.
     AwaitingJournal,
+    /// The storage does not respond, rejects requests or is too slow.
+    ArchiveBehind,
     /// Another site should be the primary, but has not shown that it can take over. Messages are accepted.
     AwaitingStandby,
-    /// A promotion to `restoreTime` was requested while the owner still wrote. The request has no effect any more.
-    PromotionRefused,
+    /// The master has stopped accepting messages, so that the other site can take over.
+    HandingOver,
+    /// The log is being read from the archive.
+    Restoring,
+    /// The log that existed before the archive is being uploaded.
+    Backfilling,
+    /// The broker has caught up with another cluster's archive.
+    Standby,
+}
+
+impl ArchiveReason {
+    /// Returns the reason of the condition `Archived`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Diverged => "Diverged",
+            Self::ArchiveEmpty => "ArchiveEmpty",
+            Self::ArchiveIncomplete => "ArchiveIncomplete",
+            Self::AwaitingJournal => "AwaitingJournal",
+            Self::AwaitingStandby => "AwaitingStandby",
+            Self::PromotionRefused => "PromotionRefused",
+            Self::ArchiveDamaged => "ArchiveDamaged",
+            Self::ArchiveMismatch => "ArchiveMismatch",
+            Self::ArchiveKeyMissing => "ArchiveKeyMissing",
+            Self::ArchiveUnsupported => "ArchiveUnsupported",
+            Self::NotRestorable => "NotRestorable",
+            Self::ArchiveBehind => "ArchiveBehind",
+            Self::HandingOver => "HandingOver",
+            Self::Restoring => "Restoring",
+            Self::Backfilling => "Backfilling",
+            Self::Standby => "Standby",
+        }
+    }
+
+    /// Whether it is a fault, and not a step of normal operation.
+    pub fn is_problem(self) -> bool {
+        self <= Self::ArchiveBehind
+    }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::headers;
 
 /// Part of the remark with which a Gantry name server rejects a route request (105) shortly after its start, while
-/// brokers may still register. The caller should retry before concluding that the topic does not exist.
+/// brokers may still register. Older releases match it instead of [`crate::reasons::Rejection`].
 pub const REGISTRATION_PENDING: &str = "brokers register still";
 
 headers! {

@@ -255,4 +255,5 @@ fn pop(connection: &mut Connection) -> Response {
 #[track_caller]
 fn assert_rejected(response: &Response, code: ResponseCode, quota: &str) {
     assert!(response.code == code && response.remark.contains(quota), "{response:?}");
+    assert_eq!(response.field("gantryReason") == "RateQuota", quota.contains("PerSecond"), "{response:?}");
 }

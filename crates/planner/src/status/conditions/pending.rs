@@ -6,9 +6,9 @@ use manifest::cluster::status::GroupState;
 use crate::plan::scale_in::Progress;
 use crate::queue_lists::{MOVING_KEYS, PLACED_TOPIC};
 use crate::status::conditions::View;
-use crate::step::{Disruption, NOT_ITS_TURN, Waiting};
+use crate::step::{Disruption, NOT_ITS_TURN, WINDOW_CLOSED, Waiting};
 
-const RESTART_WAITS: [&str; 2] = ["AwaitingApproval", "WindowClosed"];
+const RESTART_WAITS: [&str; 2] = ["AwaitingApproval", WINDOW_CLOSED];
 const DRAIN_WAITS: [&str; 6] =
     ["Draining", "IdleGroup", "RetainedMessages", "OrderedTopic", MOVING_KEYS, PLACED_TOPIC];
 

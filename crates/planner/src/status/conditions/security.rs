@@ -31,9 +31,10 @@ impl View<'_, '_> {
         let desired = self.desired;
         desired.spec().tls.as_ref()?;
 
+        let is_tls = |path: &str| path.starts_with("spec.tls");
         let mut of_secrets =
             self.outcome.waiting.iter().filter(|waiting| SECRET_REASONS.contains(&waiting.reason));
-        if let Some(waiting) = of_secrets.find(|waiting| waiting.message.starts_with("spec.tls")) {
+        if let Some(waiting) = of_secrets.find(|waiting| waiting.field.as_deref().is_some_and(is_tls)) {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }
 

@@ -14,6 +14,7 @@ use planner::observed::{
     ObservedFailover, ObservedNode, OperatorSettings, StoreState,
 };
 use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
+use protocol::reasons::legacy;
 use serde_json::{Value, json};
 
 mod closed_services;
@@ -336,23 +337,45 @@ fn controllers_behind_the_brokers_have_lost_their_state() {
 }
 
 #[test]
+fn a_rejected_broker_shows_lost_state_by_its_promised_epoch_and_an_older_one_by_its_text() {
+    let released = "has seen epoch 9, the controllers only 1: their state is outdated; rebuild them";
+    let cases = [
+        (Some(1), "other words", true),
+        (Some(0), released, false),
+        (None, released, true),
+        (None, "", false),
+    ];
+    for (ahead, reason, is_lost) in cases {
+        let mut scenario = Scenario::settled();
+        let known = scenario.election().epoch;
+        let member = scenario.member(1);
+        member.epoch = 0;
+        member.promised_epoch = ahead.map(|ahead| known + ahead);
+        member.reason = reason.to_owned();
+
+        assert_eq!(scenario.reason("Degraded") == "StateLost", is_lost, "{ahead:?} {reason}");
+    }
+}
+
+#[test]
 fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_only_an_event() {
     let faults = "LogDamaged LogIncomplete TableDamaged DiskFailing ClockSkew PossibleLoss TableNearLimit ConnectionLimit";
     let cases = faults.split(' ').map(|reason| (reason, reason, Some((reason, true)))).chain([
         ("OfANewerBroker", "BrokerFault", Some(("BrokerFault", true))),
         ("LogRepaired", "AsExpected", Some(("LogRepaired", false))),
         ("DeadLetters", "AsExpected", None),
+        ("DeletedUnread", "AsExpected", None),
     ]);
     for (reported, condition, event) in cases {
         let mut scenario = Scenario::settled();
-        scenario.member(2).warnings = vec![format!("{reported}: this; {}", "long ".repeat(300))];
+        scenario.member(2).warnings = legacy::warnings(&format!("{reported}: this; {}", "long ".repeat(300)));
         let plan = scenario.plan();
         let events = plan.waiting.iter().filter(|waiting| waiting.needs_event());
         assert_eq!(Vec::from_iter(events.map(|event| (event.reason, event.blocked))), Vec::from_iter(event));
         assert_eq!(scenario.reason("Degraded"), condition);
         // The API server rejects a status with a longer text.
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);
-        scenario.member(2).warnings = vec![format!("{reported}: this; that")];
+        scenario.member(2).warnings = legacy::warnings(&format!("{reported}: this; that"));
         let explanation = scenario.explain();
         assert_eq!(explanation.ready, condition == "AsExpected");
         let found = explanation.findings.iter().filter(|finding| finding.reason == reported);
@@ -538,7 +561,9 @@ fn disruption(step: &Step) -> Option<String> {
     Some(match &step.action {
         Action::Command { command, .. } => match command {
             ControllerCommand::Initialize { .. } => "initialize".to_owned(),
-            ControllerCommand::Switchover { group, from, to } => format!("{group} from {from} to {to}"),
+            ControllerCommand::Switchover { group, from, to } => {
+                format!("{group} from {} to {}", from.unwrap(), to.unwrap())
+            }
             ControllerCommand::ElectUnclean { group, member } => format!("elect {group}-{member}"),
             ControllerCommand::Forget { group, member, .. } => format!("forget {group}-{member}"),
             ControllerCommand::ForgetGroup { group } => format!("forget {group}"),
