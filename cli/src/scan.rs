@@ -1,41 +1,31 @@
 //! Reads all messages of a topic across its queues, ordered by store time.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
-use std::time::Duration;
 
-use admin::groups::TOOLS_GROUP;
+use admin::AdminError;
+use admin::queue_reader::{ALL_TAGS, Gap, QueueReader, Wait};
 use admin::topics::{Admin, QueueBounds};
 use anyhow::{bail, ensure};
-use client::broker::{self, PullStatus};
-use client::consumer::ConsumeError;
-use client::message::{ReceivedMessage, read_records};
-use client::routes::{RoutedQueue, Routes};
-use client::{Client, RequestError};
-use protocol::requests::PullMessage;
+use client::message::ReceivedMessage;
+use client::routes::Routes;
 
 use crate::output;
 
-const BATCH: i32 = 32;
-const PULL_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Reads a topic from its first message to the last one that existed when the scan started.
+///
+/// If stored messages cannot be read, it warns, returns all the others, and then fails with a [`Gap`].
 pub struct Scan {
-    source: Source,
-    queues: Vec<Queue>,
-}
-
-/// What all queues of a scan have in common.
-struct Source {
-    routes: Routes,
     topic: String,
     tags: String,
+    queues: Vec<Queue>,
+    wait: Wait,
+    first_gap: Option<Gap>,
 }
 
 struct Queue {
-    bounds: QueueBounds,
-    next_offset: i64,
+    reader: QueueReader,
+    unread: Range<i64>,
     read: VecDeque<ReceivedMessage>,
 }
 
@@ -43,18 +33,25 @@ impl Scan {
     /// Starts a scan by fetching the offset range of each queue.
     pub async fn start(routes: Routes, topic: &str, tags: &str) -> anyhow::Result<Scan> {
         let bounds = Admin::new(routes.clone()).queue_bounds(topic).await?;
-        let queue =
-            |bounds: QueueBounds| Queue { next_offset: bounds.min_offset, bounds, read: VecDeque::new() };
+        let queue = |bounds: QueueBounds| Queue {
+            unread: bounds.min_offset.max(0)..bounds.max_offset,
+            reader: QueueReader::of_bounds(routes.connections(), topic, bounds),
+            read: VecDeque::new(),
+        };
+
         Ok(Scan {
-            source: Source { routes, topic: topic.to_owned(), tags: tags.to_owned() },
+            topic: topic.to_owned(),
+            tags: tags.to_owned(),
             queues: bounds.into_iter().map(queue).collect(),
+            wait: Wait::ForReplication,
+            first_gap: None,
         })
     }
 
     /// Restricts the scan to the newest `max` messages of each queue.
     pub fn newest(mut self, max: u32) -> Scan {
         for queue in &mut self.queues {
-            queue.next_offset = queue.next_offset.max(queue.bounds.max_offset - i64::from(max));
+            queue.unread.start = queue.unread.start.max(queue.unread.end - i64::from(max));
         }
         self
     }
@@ -64,16 +61,16 @@ impl Scan {
     /// # Errors
     /// The broker group or the queue does not exist. The error lists the valid ones.
     pub fn select(&mut self, broker_name: Option<&str>, queue_id: Option<i32>) -> anyhow::Result<()> {
-        let topic = &self.source.topic;
+        let topic = &self.topic;
         if let Some(name) = broker_name {
             let known = self.broker_names();
-            self.queues.retain(|queue| queue.bounds.queue.broker_name == name);
+            self.queues.retain(|queue| queue.reader.broker_name == name);
             ensure!(!self.queues.is_empty(), "topic {topic} is not on a broker {name}; it is on: {known}");
         }
         if let Some(id) = queue_id {
             let brokers = self.broker_names();
-            let last = self.queues.iter().map(|queue| queue.bounds.queue.queue_id).max().unwrap_or(0);
-            self.queues.retain(|queue| queue.bounds.queue.queue_id == id);
+            let last = self.queues.iter().map(|queue| queue.reader.queue_id).max().unwrap_or(0);
+            self.queues.retain(|queue| queue.reader.queue_id == id);
             ensure!(
                 !self.queues.is_empty(),
                 "topic {topic} has no queue {id} on {brokers}; its queues there are 0 to {last}"
@@ -87,7 +84,7 @@ impl Scan {
     /// # Errors
     /// Several queues are selected, or the offset does not exist. The error gives the valid range.
     pub fn seek(&mut self, offset: i64) -> anyhow::Result<()> {
-        self.queue_with(offset, offset)?.next_offset = offset;
+        self.queue_with(offset, offset)?.unread.start = offset;
         Ok(())
     }
 
@@ -98,19 +95,14 @@ impl Scan {
     pub fn only(mut self, broker_name: &str, queue_id: i32, offset: i64) -> anyhow::Result<Scan> {
         self.select(Some(broker_name), Some(queue_id))?;
         let queue = self.queue_with(offset, offset.saturating_add(1))?;
-        (queue.next_offset, queue.bounds.max_offset) = (offset, offset + 1);
+        queue.unread = offset..offset + 1;
         Ok(self)
     }
 
     /// Restricts the scan to a range of store times, in Unix milliseconds. Both ends are included.
     pub async fn between(&mut self, since_ms: Option<i64>, until_ms: Option<i64>) -> anyhow::Result<()> {
         for queue in &mut self.queues {
-            if let Some(ms) = since_ms {
-                queue.next_offset = queue.next_offset.max(self.source.offset_at(queue, ms).await?);
-            }
-            if let Some(ms) = until_ms {
-                queue.bounds.max_offset = self.source.offset_at(queue, ms.saturating_add(1)).await?;
-            }
+            queue.unread = queue.reader.between(queue.unread.clone(), since_ms, until_ms).await?;
         }
         Ok(())
     }
@@ -118,155 +110,187 @@ impl Scan {
     /// Restricts the scan to the newest `count` matching messages of all queues together. Reads ahead to count them,
     /// so that they need not be held in memory.
     pub async fn keep_last(&mut self, count: u32) -> anyhow::Result<()> {
-        let (count, mut found) = (i64::from(count), 0);
+        let count = i64::from(count);
+        let mut found = 0;
         for queue in &mut self.queues {
-            let (first, mut span, mut matches) = (queue.next_offset, count, 0);
-            queue.next_offset = queue.bounds.max_offset;
-            // With a tag filter, the last matches can be anywhere. Each step looks twice as far back.
-            while matches < count && queue.next_offset > first {
-                let start = first.max(queue.next_offset.saturating_sub(span));
-                matches += self.source.count(queue, start..queue.next_offset).await?;
-                (queue.next_offset, span) = (start, span.saturating_mul(2));
-            }
-            found += matches;
+            found += queue.keep_at_least(count, &self.tags, &mut self.wait).await?;
         }
+
         for _ in count..found {
-            self.next().await?;
+            self.next_readable().await?;
         }
         Ok(())
     }
 
     /// Returns the offset at which the scan of each queue ends, by broker name and queue ID.
     pub fn end_offsets(&self) -> BTreeMap<(String, i32), i64> {
-        let end = |QueueBounds { queue, max_offset, .. }: &QueueBounds| {
-            ((queue.broker_name.clone(), queue.queue_id), *max_offset)
+        let end = |Queue { reader, unread, .. }: &Queue| {
+            ((reader.broker_name.clone(), reader.queue_id), unread.end)
         };
-        self.queues.iter().map(|queue| end(&queue.bounds)).collect()
+        self.queues.iter().map(end).collect()
     }
 
     /// Returns how many messages are still to be read.
     pub fn remaining(&self) -> u64 {
-        let left = |queue: &Queue| queue.read.len() as i64 + queue.bounds.max_offset - queue.next_offset;
+        let left = |queue: &Queue| queue.read.len() as i64 + queue.unread.end - queue.unread.start;
         self.queues.iter().map(|queue| u64::try_from(left(queue)).unwrap_or(0)).sum()
     }
 
     /// Returns the message that was stored first of those not returned yet; `None` at the end.
     pub async fn next(&mut self) -> anyhow::Result<Option<ReceivedMessage>> {
-        for queue in &mut self.queues {
-            self.source.fill(queue).await?;
-        }
-        // The physical offset orders messages that a broker stored in the same millisecond.
-        let order = |queue: &Queue| queue.read.front().map(|first| (first.store_timestamp, first.log_offset));
-        let waiting = self.queues.iter_mut().filter(|queue| !queue.read.is_empty());
-        Ok(waiting.min_by_key(|queue| order(queue)).and_then(|queue| queue.read.pop_front()))
+        Ok(self.up_to(1).await?.pop())
     }
 
     /// Returns up to `max` further messages, or an empty list at the end.
     pub async fn up_to(&mut self, max: usize) -> anyhow::Result<Vec<ReceivedMessage>> {
         let mut messages = Vec::new();
         while messages.len() < max {
-            let Some(message) = self.next().await? else { break };
+            let Some(message) = self.next_readable().await? else { break };
             messages.push(message);
         }
-        Ok(messages)
+
+        match &self.first_gap {
+            Some(gap) if messages.is_empty() => Err(anyhow::Error::new(gap.clone())
+                .context(format!("topic {} was not read completely", self.topic))),
+            _ => Ok(messages),
+        }
+    }
+
+    async fn next_readable(&mut self) -> Result<Option<ReceivedMessage>, AdminError> {
+        for queue in &mut self.queues {
+            while queue.read.is_empty() && !queue.unread.is_empty() {
+                for gap in queue.read_batch(&self.tags, &mut self.wait).await? {
+                    output::note(&format!("gantry: {gap}"));
+                    self.first_gap.get_or_insert(gap);
+                }
+            }
+        }
+
+        // The physical offset orders messages that a broker stored in the same millisecond.
+        let order = |queue: &Queue| queue.read.front().map(|first| (first.store_timestamp, first.log_offset));
+        let waiting = self.queues.iter_mut().filter(|queue| !queue.read.is_empty());
+        Ok(waiting.min_by_key(|queue| order(queue)).and_then(|queue| queue.read.pop_front()))
     }
 
     fn broker_names(&self) -> String {
-        let names = self.queues.iter().map(|queue| queue.bounds.queue.broker_name.as_str());
+        let names = self.queues.iter().map(|queue| queue.reader.broker_name.as_str());
         Vec::from_iter(BTreeSet::from_iter(names)).join(", ")
     }
 
     /// Returns the one selected queue, if it has the offsets from `start` to before `end`.
     fn queue_with(&mut self, start: i64, end: i64) -> anyhow::Result<&mut Queue> {
-        let (topic, brokers) = (&self.source.topic, self.broker_names());
+        let topic = &self.topic;
+        let brokers = self.broker_names();
         let [queue] = &mut self.queues[..] else {
             bail!(
                 "topic {topic} has this queue on several broker groups; add --broker with one of: {brokers}"
             );
         };
-        let QueueBounds { min_offset, max_offset, .. } = queue.bounds;
+        let Range { start: min_offset, end: max_offset } = queue.unread;
         if start < min_offset || end > max_offset {
             let range = match max_offset - min_offset {
                 0 => "it is empty".to_owned(),
                 _ => format!("it holds {min_offset} to {}", max_offset - 1),
             };
-            let queue_id = queue.bounds.queue.queue_id;
+            let queue_id = queue.reader.queue_id;
             bail!("queue {queue_id} of topic {topic} on {brokers} has no offset {start}; {range}");
         }
         Ok(queue)
     }
 }
 
-impl Source {
-    /// Returns the offset of a queue's first message that was stored at or after a time, or else the end of the scan.
-    async fn offset_at(&self, queue: &mut Queue, ms: i64) -> Result<i64, ConsumeError> {
-        let place = broker::Queue { topic: &self.topic, id: queue.bounds.queue.queue_id };
-        let offset =
-            self.call(queue, |client| async move { broker::search_offset(&client, place, ms).await }).await?;
-        Ok(offset.min(queue.bounds.max_offset))
+impl Queue {
+    /// Buffers the next messages, and returns the gaps among them.
+    async fn read_batch(&mut self, tags: &str, wait: &mut Wait) -> Result<Vec<Gap>, AdminError> {
+        let requested = self.unread.start;
+        let batch = self.reader.read(&mut self.unread, tags, wait).await?;
+
+        let mut gaps = Vec::new();
+        for message in batch.messages() {
+            match message {
+                Ok(message) => self.read.push_back(message),
+                Err(gap) => gaps.push(gap),
+            }
+        }
+
+        if self.read.is_empty() && requested < batch.min_offset {
+            let QueueReader { broker_name, queue_id, .. } = &self.reader;
+            output::note(&format!(
+                "gantry: queue {queue_id} of {broker_name}: skipping offsets {requested} to {}; they have expired, \
+                 or only the master has them",
+                batch.min_offset - 1
+            ));
+        }
+        Ok(gaps)
     }
 
-    /// Counts the matching messages in a range of a queue's offsets.
-    async fn count(&self, queue: &Queue, offsets: Range<i64>) -> Result<i64, ConsumeError> {
-        if self.tags == "*" {
+    /// Skips old messages, but not the last `count` matches. Returns how many matches are left.
+    async fn keep_at_least(&mut self, count: i64, tags: &str, wait: &mut Wait) -> Result<i64, AdminError> {
+        let first = self.unread.start;
+        let mut span = count;
+        let mut matches = 0;
+        self.unread.start = self.unread.end;
+
+        // With a tag filter, the last matches can be anywhere. Each step looks twice as far back.
+        while matches < count && self.unread.start > first {
+            let start = first.max(self.unread.start.saturating_sub(span));
+            matches += self.count(start..self.unread.start, tags, wait).await?;
+            self.unread.start = start;
+            span = span.saturating_mul(2);
+        }
+        Ok(matches)
+    }
+
+    /// Counts the matching messages in a range. Its gaps are reported when the scan reaches them.
+    async fn count(
+        &mut self,
+        mut offsets: Range<i64>,
+        tags: &str,
+        wait: &mut Wait,
+    ) -> Result<i64, AdminError> {
+        if tags == ALL_TAGS {
             return Ok(offsets.end - offsets.start);
         }
-        let bounds = QueueBounds { max_offset: offsets.end, ..queue.bounds.clone() };
-        let (mut range, mut count) = (Queue { bounds, next_offset: offsets.start, read: VecDeque::new() }, 0);
-        while range.next_offset < offsets.end {
-            self.fill(&mut range).await?;
-            count += range.read.drain(..).len() as i64;
+
+        let mut count = 0;
+        while !offsets.is_empty() {
+            count += self.reader.read(&mut offsets, tags, wait).await?.messages().flatten().count() as i64;
         }
         Ok(count)
     }
-
-    /// Sends a request to a queue's broker group. If the master fails during the scan, its slaves are used.
-    async fn call<T, F>(&self, queue: &mut Queue, call: impl Fn(Client) -> F) -> Result<T, ConsumeError>
-    where
-        F: Future<Output = Result<T, RequestError>>,
-    {
-        let response = queue.bounds.read_endpoints.call(self.routes.connections(), call).await;
-        let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;
-        response.map_err(|source| ConsumeError::Queue {
-            topic: self.topic.clone(),
-            broker_name: broker_name.clone(),
-            queue_id: *queue_id,
-            source,
-        })
-    }
-
-    /// Pulls from a queue until it has a buffered message or reaches its end.
-    async fn fill(&self, queue: &mut Queue) -> Result<(), ConsumeError> {
-        while queue.read.is_empty() && queue.next_offset < queue.bounds.max_offset {
-            let request = &request(&self.topic, &self.tags, queue);
-            let pulled = self
-                .call(queue, |client| async move { broker::pull(&client, request, PULL_TIMEOUT).await })
-                .await?;
-            let RoutedQueue { broker_name, queue_id, .. } = &queue.bounds.queue;
-            let (requested, end) = (queue.next_offset, queue.bounds.max_offset);
-            if pulled.status == PullStatus::Messages {
-                let read = read_records(&pulled.records, broker_name);
-                if let Some(problem) = read.unreadable {
-                    output::note(&format!("gantry: queue {queue_id} of {broker_name}: {problem}"));
-                }
-                queue.read.extend(read.messages.into_iter().filter(|read| read.queue_offset < end));
-            } else if requested < pulled.min_offset {
-                output::note(&format!(
-                    "gantry: queue {queue_id} of {broker_name}: skipping offsets {requested} to {}; they have expired, \
-                     or only the master has them",
-                    pulled.min_offset - 1
-                ));
-            }
-            queue.next_offset = pulled.next_scan_offset(requested).unwrap_or(end);
-        }
-        Ok(())
-    }
 }
 
-fn request<'a>(topic: &'a str, tags: &'a str, queue: &Queue) -> PullMessage<'a> {
-    PullMessage {
-        subscription: Some(Cow::Borrowed(tags)),
-        sub_version: client::now_ms(),
-        ..PullMessage::new(TOOLS_GROUP, topic, queue.bounds.queue.queue_id, queue.next_offset, BATCH)
+#[cfg(test)]
+mod tests {
+    use client::Connections;
+    use client::mock_server::{self, MockResponse};
+    use protocol::codes::RequestCode;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn unreplicated_tail_fails_the_scan_after_all_other_messages() {
+        // Both queues store three messages, but queue 0 serves only the first.
+        let broker = mock_server::start(|request| match RequestCode(request.code) {
+            RequestCode::GET_MIN_OFFSET => MockResponse::fields(&[("offset", "0")]),
+            RequestCode::GET_MAX_OFFSET => MockResponse::fields(&[("offset", "3")]),
+            _ => {
+                let confirmed = if request.field("queueId") == Some("0") { 1 } else { 3 };
+                MockResponse::pulled(request.field("queueOffset").unwrap().parse().unwrap()..confirmed)
+            }
+        });
+        let route = mock_server::route("b", &broker.await, 2);
+        let name_server = mock_server::start(move |_| MockResponse::body(route.clone())).await;
+        let mut scan =
+            Scan::start(Routes::new(Connections::default(), &name_server), "T", "*").await.unwrap();
+
+        let messages = scan.up_to(9).await.unwrap();
+        assert_eq!(Vec::from_iter(messages.iter().map(|message| message.queue_offset)), [0, 0, 1, 2]);
+        let gap = Gap::Unconfirmed { broker_name: "b".to_owned(), queue_id: 0, offset: 1 };
+        assert_eq!(scan.next().await.unwrap_err().downcast_ref(), Some(&gap));
+
+        // `consume --follow` continues at the gap.
+        assert_eq!(Vec::from_iter(scan.end_offsets().into_values()), [1, 3]);
+        assert_eq!(scan.wait, Wait::Never);
     }
 }

@@ -5,6 +5,7 @@ use std::io;
 
 use admin::format::count;
 use admin::groups::TOOLS_GROUP;
+use admin::queue_reader::Gap;
 use admin::record::Record;
 use clap::{Args, ValueEnum};
 use client::consumer::{Consumer, ConsumerOptions, Start};
@@ -170,7 +171,11 @@ async fn follow(printer: &mut Printer<'_>, routes: Routes) -> anyhow::Result<()>
     // A scan needs every broker group to respond, so it runs only if a flag needs it.
     if arguments.selects_queues() || arguments.since.is_some() || arguments.last.is_some() {
         let mut scan = arguments.scan(routes.clone()).await?;
-        printer.print_all(&mut scan).await?;
+        match printer.print_all(&mut scan).await {
+            // The scan has warned, and the consumer continues with the messages that were not replicated yet.
+            Err(error) if error.is::<Gap>() => {}
+            printed => printed?,
+        }
         options.offsets = scan.end_offsets();
     }
     let mut consumer = Consumer::start(routes, options).await?;

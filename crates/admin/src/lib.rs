@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`broker_groups`], [`parallel`] | the broker groups of a cluster; concurrent requests |
 //! | [`health`] | broker health checks |
+//! | [`queue_reader`] | reading a range of a queue |
 //! | [`topics`], [`system_topics`] | topics; detection of system topics |
 //! | [`groups`] | consumer groups: members, lag, offset reset |
 //! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
@@ -27,6 +28,7 @@ pub mod mqtt;
 pub mod origin;
 pub mod owners;
 pub mod parallel;
+pub mod queue_reader;
 pub mod record;
 pub mod resend_source;
 pub mod resend_to_group;

@@ -1,9 +1,12 @@
 //! Mock server for tests that responds through a closure.
 
+use std::ops::Range;
+
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
 use protocol::codes::ResponseCode;
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::json::JsonBody;
+use protocol::message::{self, NewRecord};
 use protocol::requests::Fields;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -42,6 +45,26 @@ impl MockResponse {
 
     pub fn error(code: ResponseCode, remark: &str) -> Self {
         Self { code: code.0, remark: Some(remark.to_owned()), ..Self::default() }
+    }
+
+    /// Responds to a pull with the messages at these offsets. The one at offset n was stored at n seconds.
+    pub fn pulled(offsets: Range<i64>) -> Self {
+        let code = if offsets.is_empty() { ResponseCode::PULL_NOT_FOUND } else { ResponseCode::SUCCESS };
+        let end = offsets.end.to_string();
+        let fields = [
+            ("suggestWhichBrokerId", "0"),
+            ("nextBeginOffset", &end),
+            ("minOffset", "0"),
+            ("maxOffset", &end),
+        ];
+
+        let record = |offset: i64| {
+            let mut bytes = Vec::new();
+            NewRecord::of("T", 0, b"body").encode(&mut bytes);
+            message::assign(&mut bytes, offset, offset, offset * 1_000);
+            bytes
+        };
+        Self::fields(&fields).with_code(code).with_body(offsets.flat_map(record).collect())
     }
 
     pub fn with_code(mut self, code: ResponseCode) -> Self {

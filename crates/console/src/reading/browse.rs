@@ -3,11 +3,9 @@
 use std::ops::Range;
 
 use admin::broker_groups::BrokerGroup;
-use admin::groups::TOOLS_GROUP;
-use client::broker::{self, PullResult, Queue, TIMEOUT};
-use client::message::{ReceivedMessage, each_record};
-use client::now_ms;
-use protocol::requests::PullMessage;
+use admin::queue_reader::{ALL_TAGS, Gap, MAX_BATCH, QueueReader, Wait};
+use client::broker::Queue;
+use client::message::ReceivedMessage;
 
 use super::Reader;
 use super::messages::{MAX_MESSAGES, SearchResults, Summary};
@@ -20,8 +18,6 @@ use crate::view::body::decode_gbk;
 /// A page ends with a continuation link after this many messages, or `MAX_SCANNED_BYTES`, have been scanned.
 const MAX_SCANNED: usize = 10_000;
 const MAX_SCANNED_BYTES: usize = 32 << 20;
-pub(super) const MAX_BATCH: i64 = 32;
-const MAX_PULL_BYTES: i32 = 1 << 20;
 
 /// A sort key that orders all messages of a cluster: store time, physical offset, broker group.
 type SortKey<'a> = (i64, i64, &'a str);
@@ -83,6 +79,15 @@ impl<'a> Filter<'a> {
         queues.filter(|(_, queue)| self.queue.is_none_or(|wanted| wanted == queue.id)).collect()
     }
 
+    /// Returns the offsets of such a queue, up to the filter's last time and offset.
+    pub(super) async fn offsets(&self, reader: &mut QueueReader) -> Result<Range<i64>> {
+        let mut offsets = reader.offsets().await?;
+        if let Some(last) = self.offset {
+            offsets.end = offsets.end.min(last.saturating_add(1));
+        }
+        Ok(reader.between(offsets, None, self.before.map(|(time, ..)| time)).await?)
+    }
+
     /// Returns whether a message of one of those queues has the wanted time and text.
     pub(super) fn accepts(&self, message: &ReceivedMessage) -> bool {
         let key = (message.store_timestamp, message.log_offset, message.broker_name.as_str());
@@ -99,15 +104,16 @@ impl<'a> Filter<'a> {
 }
 
 /// One queue, read backwards.
-struct Cursor<'a> {
-    broker: &'a BrokerGroup,
-    queue: Queue<'a>,
+struct Cursor {
+    reader: QueueReader,
     unread: Range<i64>,
     /// Batch size. It starts small and doubles with each read, because in a topic with many queues most contribute at
     /// most one message to a page.
     batch: i64,
     /// Fetched messages, oldest first, each with whether it matches the filter.
     read: Vec<(Summary, bool)>,
+    /// The oldest gap that was found. A page warns once for each queue.
+    gap: Option<Gap>,
 }
 
 impl Reader {
@@ -117,14 +123,17 @@ impl Reader {
         let mut found = SearchResults { warnings: topic.warnings.clone(), ..SearchResults::default() };
         let mut cursors = Vec::new();
         for (broker, queue) in filter.queues(&cluster.brokers, name, &topic) {
-            let unread = self.range(broker, queue, filter).await?;
-            cursors.push(Cursor { broker, queue, unread, batch: 1, read: Vec::new() });
+            let mut reader = QueueReader::new(self.connections(), broker, queue);
+            let unread = filter.offsets(&mut reader).await?;
+            cursors.push(Cursor { reader, unread, batch: 1, read: Vec::new(), gap: None });
         }
+
+        let mut wait = Wait::ForReplication;
         let (mut scanned, mut bytes, mut last) = (0, 0, None);
         loop {
             for cursor in &mut cursors {
                 while cursor.read.is_empty() && !cursor.unread.is_empty() {
-                    self.read_back(cursor, filter, &mut found.warnings).await?;
+                    cursor.read_back(filter, &mut wait).await?;
                 }
             }
             let newest = (0..cursors.len())
@@ -133,88 +142,48 @@ impl Reader {
             let Some((message, matches)) =
                 next.filter(|(message, _)| Some(message.stored_ms) >= filter.since_ms)
             else {
-                return Ok(found);
+                break;
             };
             if found.messages.len() >= MAX_MESSAGES || scanned >= MAX_SCANNED || bytes >= MAX_SCANNED_BYTES {
-                return Ok(SearchResults { next: last, ..found });
+                found.next = last;
+                break;
             }
             (scanned, bytes) = (scanned + 1, bytes + message.bytes);
             last = Some(format!("{}.{}.{}", message.stored_ms, message.log_offset, message.broker));
             found.messages.extend(matches.then_some(message));
         }
-    }
 
-    pub(super) async fn range(
-        &self,
-        group: &BrokerGroup,
-        queue: Queue<'_>,
-        filter: &Filter<'_>,
-    ) -> Result<Range<i64>> {
-        let call = |client| async move {
-            let mut end = broker::max_offset(&client, queue).await?;
-            if let Some((time, ..)) = filter.before {
-                // Add one, because Apache's brokers may return the nearest message instead of the next.
-                end = end.min(broker::search_offset(&client, queue, time.saturating_add(1)).await? + 1);
-            }
-            Ok(broker::min_offset(&client, queue).await?.max(0)
-                ..end.min(filter.offset.unwrap_or(end).saturating_add(1)))
-        };
-        Ok(group.call(self.connections(), "read the offsets of a queue", call).await?)
+        found.warnings.extend(cursors.iter().filter_map(|cursor| cursor.gap.as_ref()).map(Text::of));
+        Ok(found)
     }
+}
 
-    async fn read_back(
-        &self,
-        cursor: &mut Cursor<'_>,
-        filter: &Filter<'_>,
-        warnings: &mut Vec<Text>,
-    ) -> Result<()> {
-        let mut wanted = cursor.unread.start.max(cursor.unread.end - cursor.batch)..cursor.unread.end;
-        (cursor.unread.end, cursor.batch) = (wanted.start, MAX_BATCH.min(cursor.batch * 2));
+impl Cursor {
+    async fn read_back(&mut self, filter: &Filter<'_>, wait: &mut Wait) -> Result<()> {
+        let mut wanted = self.unread.start.max(self.unread.end - self.batch)..self.unread.end;
+        self.unread.end = wanted.start;
+        self.batch = MAX_BATCH.min(self.batch * 2);
+
         while !wanted.is_empty() {
-            let pulled = self.pull(cursor.broker, cursor.queue, &wanted).await?;
-            for message in each_record(&pulled.records, &cursor.broker.name) {
-                let Some(message) = message else {
-                    warnings.push(unreadable_record(cursor.broker, cursor.queue));
-                    continue;
-                };
-                let summary = Summary::of(&message);
-                if wanted.contains(&summary.offset)
-                    && filter.before.is_none_or(|before| sort_key(&summary) < before)
-                {
-                    cursor.read.push((summary, filter.matches(&message)));
+            let batch = self.reader.read(&mut wanted, ALL_TAGS, wait).await?;
+            for message in batch.messages() {
+                match message {
+                    Ok(message) => self.keep(&message, filter),
+                    Err(gap) => self.gap = Some(gap),
                 }
             }
             // Retention may have deleted messages in the meantime.
-            cursor.unread.start = cursor.unread.start.max(pulled.min_offset);
-            wanted.start = pulled.next_scan_offset(wanted.start).unwrap_or(wanted.end);
+            self.unread.start = self.unread.start.max(batch.min_offset);
         }
         Ok(())
     }
 
-    pub(super) async fn pull(
-        &self,
-        group: &BrokerGroup,
-        queue: Queue<'_>,
-        offsets: &Range<i64>,
-    ) -> Result<PullResult> {
-        let count = (offsets.end - offsets.start) as i32;
-        let request = &PullMessage {
-            sub_version: now_ms(),
-            max_msg_bytes: Some(MAX_PULL_BYTES),
-            ..PullMessage::new(TOOLS_GROUP, queue.topic, queue.id, offsets.start, count)
-        };
-        let call = |client| async move { broker::pull(&client, request, TIMEOUT).await };
-        Ok(group.call(self.connections(), "read messages", call).await?)
+    fn keep(&mut self, message: &ReceivedMessage, filter: &Filter<'_>) {
+        let summary = Summary::of(message);
+        if filter.before.is_none_or(|before| sort_key(&summary) < before) {
+            self.read.push((summary, filter.matches(message)));
+        }
     }
-}
-
-pub(super) fn unreadable_record(group: &BrokerGroup, queue: Queue) -> Text {
-    t!(
-        "a record in queue {id} on {name} cannot be read",
-        "{name} 的队列 {id} 中有一条记录无法读取",
-        id = queue.id,
-        name = group.name
-    )
 }
 
 fn sort_key(message: &Summary) -> SortKey<'_> {

@@ -1,25 +1,18 @@
 //! Reads all messages of a topic that match a filter, queue by queue and oldest first. It fails rather than leave a
 //! stored message out.
 
-use std::ops::Range;
-use std::time::Duration;
-
 use admin::broker_groups::BrokerGroup;
-use client::broker::{self, PullResult, Queue};
-use client::message::{ReceivedMessage, each_record};
-use tokio::time::sleep;
+use admin::queue_reader::{ALL_TAGS, QueueReader, Wait};
+use client::message::ReceivedMessage;
 
 use super::Reader;
-use super::browse::{Filter, MAX_BATCH, unreadable_record};
+use super::browse::Filter;
 use crate::problem::{Problem, Result};
 use crate::text::t;
 use crate::view::with_separators;
 
 /// Maximum number of messages that one export reads, before the filter for text is applied.
 const MAX_EXPORTED_MESSAGES: i64 = 100_000;
-/// The newest messages of a queue cannot be pulled until they are replicated. This many attempts wait for that.
-const MAX_PULL_ATTEMPTS: usize = 10;
-const PULL_BACKOFF: Duration = Duration::from_millis(200);
 
 impl Reader {
     /// Calls `visit` for each matching message that `brokers` store when the scan starts.
@@ -32,63 +25,29 @@ impl Reader {
     ) -> Result<()> {
         let mut queues = Vec::new();
         for (group, queue) in filter.queues(brokers, topic, &*self.topic(topic).await?) {
-            queues.push((group, queue, self.range_since(group, queue, filter).await?));
+            let _permit = self.permits.acquire().await;
+            let mut reader = QueueReader::new(self.connections(), group, queue);
+            let offsets = filter.offsets(&mut reader).await?;
+            let offsets = reader.between(offsets, filter.since_ms, None).await?;
+            queues.push((reader, offsets));
         }
-        check_size(topic, queues.iter().map(|(.., offsets)| (offsets.end - offsets.start).max(0)).sum())?;
-        for (group, queue, mut offsets) in queues {
+        check_size(topic, queues.iter().map(|(_, offsets)| (offsets.end - offsets.start).max(0)).sum())?;
+
+        for (mut reader, mut offsets) in queues {
             while !offsets.is_empty() {
-                let (pulled, next) = self.pull_next(group, queue, &offsets).await?;
-                for message in each_record(&pulled.records, &group.name) {
-                    let message =
-                        message.ok_or_else(|| Problem::upstream(unreadable_record(group, queue)))?;
-                    if offsets.contains(&message.queue_offset) && filter.accepts(&message) {
+                let permit = self.permits.acquire().await;
+                let batch = reader.read(&mut offsets, ALL_TAGS, &mut Wait::ForReplication).await?;
+                drop(permit);
+
+                for message in batch.messages() {
+                    let message = message?;
+                    if filter.accepts(&message) {
                         visit(message).await?;
                     }
                 }
-                offsets.start = next;
             }
         }
         Ok(())
-    }
-
-    async fn range_since(
-        &self,
-        group: &BrokerGroup,
-        queue: Queue<'_>,
-        filter: &Filter<'_>,
-    ) -> Result<Range<i64>> {
-        let _permit = self.permits.acquire().await;
-        let offsets = self.range(group, queue, filter).await?;
-        let Some(since_ms) = filter.since_ms else { return Ok(offsets) };
-        let search = |client| async move { broker::search_offset(&client, queue, since_ms).await };
-        let first = group.call(self.connections(), "read the offsets of a queue", search).await?;
-        Ok(offsets.start.max(first)..offsets.end)
-    }
-
-    /// Pulls a batch from the start of `offsets`, and returns it with the offset to continue at.
-    async fn pull_next(
-        &self,
-        group: &BrokerGroup,
-        queue: Queue<'_>,
-        offsets: &Range<i64>,
-    ) -> Result<(PullResult, i64)> {
-        let batch = offsets.start..offsets.end.min(offsets.start + MAX_BATCH);
-        for _ in 0..MAX_PULL_ATTEMPTS {
-            let permit = self.permits.acquire().await;
-            let pulled = self.pull(group, queue, &batch).await?;
-            drop(permit);
-            match pulled.next_scan_offset(batch.start) {
-                Some(next) => return Ok((pulled, next)),
-                None => sleep(PULL_BACKOFF).await,
-            }
-        }
-        Err(Problem::upstream(t!(
-            "offset {offset} of queue {id} on {name} cannot be read yet; try again, or set an earlier end time",
-            "{name} 的队列 {id} 中位点 {offset} 暂时不可读；请重试，或提前结束时间",
-            offset = batch.start,
-            id = queue.id,
-            name = group.name
-        )))
     }
 }
 

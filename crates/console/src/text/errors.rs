@@ -6,6 +6,7 @@ use std::error::Error;
 use admin::groups::reset::ResetError;
 use admin::guards::{FutureTime, GuardError};
 use admin::mqtt::HomeError;
+use admin::queue_reader::Gap;
 use admin::search::UnreachableGroup;
 use admin::{AdminError, format};
 use client::message::Damage;
@@ -20,6 +21,7 @@ impl Text {
         let known = [
             translate_as::<AdminError>,
             translate_as::<FutureTime>,
+            translate_as::<Gap>,
             translate_as::<GuardError>,
             translate_as::<HomeError>,
             translate_as::<ResetError>,
@@ -72,6 +74,19 @@ impl Translate for FutureTime {
             format::utc(self.time_ms),
             format::time(self.ahead_ms)
         )
+    }
+}
+
+impl Translate for Gap {
+    fn chinese(&self) -> String {
+        match self {
+            Gap::InvalidRecord { broker_name, queue_id } => {
+                format!("{broker_name} 的队列 {queue_id} 中有一条记录无法读取")
+            }
+            Gap::Unconfirmed { broker_name, queue_id, offset } => {
+                format!("{broker_name} 的队列 {queue_id} 中位点 {offset} 暂时不可读；请重试，或提前结束时间")
+            }
+        }
     }
 }
 
