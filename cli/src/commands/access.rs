@@ -311,18 +311,7 @@ impl Subject<'_> {
     async fn revoke(&self, resource: &str, confirm: Confirm) -> anyhow::Result<()> {
         self.confirm(confirm, "Change", None).await?;
         let name = self.name;
-        let on = self.apply_on_masters(async |client| {
-            let Some(found) = users::get_acl(client, name, TIMEOUT).await? else { return Ok(false) };
-            let mut left = found.clone();
-            left.policies
-                .iter_mut()
-                .for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
-            if left == found {
-                return Ok(false);
-            }
-            left.policies.retain(|policy| !policy.entries.is_empty());
-            users::set_acl(client, &left, TIMEOUT).await.map(|()| true)
-        });
+        let on = self.apply_on_masters(async |client| users::revoke(client, name, resource, TIMEOUT).await);
         let on = on.await?;
         anyhow::ensure!(
             !on.is_empty(),

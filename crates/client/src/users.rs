@@ -82,6 +82,24 @@ pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Resul
     Ok(())
 }
 
+/// Removes a user's entries for a resource from all of its policies. Returns whether there were any.
+pub async fn revoke(
+    client: &Client,
+    name: &str,
+    resource: &str,
+    timeout: Duration,
+) -> Result<bool, RequestError> {
+    let Some(mut acl) = get_acl(client, name, timeout).await? else { return Ok(false) };
+    if keys(&acl).iter().all(|(_, other)| *other != resource) {
+        return Ok(false);
+    }
+
+    // Rewrite the whole ACL, because a delete request would not remove an entry of the default policy.
+    acl.policies.iter_mut().for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
+    acl.policies.retain(|policy| !policy.entries.is_empty());
+    set_acl(client, &acl, timeout).await.map(|()| true)
+}
+
 /// Returns a user's ACL, if it has one.
 pub async fn get_acl(
     client: &Client,

@@ -2,7 +2,7 @@
 
 use admin::guards::{self, TopicRisk};
 use admin::system_topics::is_system_topic;
-use admin::topics::{DEFAULT_QUEUES, find_topic};
+use admin::topics::{TopicUpdate, find_topic};
 use client::topic_settings::is_placed_on;
 pub use client::topic_settings::{PERMISSIONS, permission};
 use client::{broker, namesrv};
@@ -55,12 +55,17 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
     }
     // A topic may exist on only some broker groups. Creating adds it to the others; changing affects only those that
     // have it.
-    let existing = found.iter().find_map(|(_, before)| before.clone());
+    let existing = found
+        .iter()
+        .filter_map(|(_, before)| before.clone())
+        .min_by_key(|config| config.write_queue_nums == 0);
     let is_placed = |name: &str| existing.as_ref().is_none_or(|config| is_placed_on(config, name));
     found.retain(|(broker, before)| before.is_none() == is_new && (!is_new || is_placed(&broker.name)));
+
+    let update = requested(ctx, &topic, is_new)?;
     let mut steps = Vec::new();
     for (broker, before) in found {
-        let after = edited(ctx, &topic, before.as_ref(), is_placed(&broker.name))?;
+        let after = edited(&update, before.as_ref(), existing.as_ref(), is_placed(&broker.name));
         steps.push((broker, before, after));
     }
     let Some((.., first)) = steps.first() else {
@@ -212,39 +217,40 @@ pub async fn ensure_user_topic(reader: &Reader, topic: &str) -> Result<()> {
     Ok(())
 }
 
-/// Builds the topic config for one broker. Fields that the form omits keep their value, and so do the queues
-/// outside the topic's placement.
-fn edited(
-    ctx: &RequestContext,
-    topic: &str,
-    before: Option<&TopicConfig>,
-    is_placed: bool,
-) -> Result<TopicConfig> {
-    let new = || TopicConfig {
-        topic_name: topic.to_owned(),
-        read_queue_nums: 0,
-        write_queue_nums: DEFAULT_QUEUES,
-        ..TopicConfig::default()
-    };
-    let mut config = before.cloned().unwrap_or_else(new);
-    let given = ctx.fields.number("queues")?.filter(|_| is_placed);
-    let queues = given.unwrap_or(config.write_queue_nums);
-    if given.is_some() && !(1..=MAX_QUEUES).contains(&queues) {
+/// Reads the form. The type of an existing topic cannot be changed here.
+fn requested(ctx: &RequestContext, topic: &str, is_new: bool) -> Result<TopicUpdate> {
+    let queues = ctx.fields.number("queues")?;
+    if let Some(queues) = queues.filter(|queues| !(1..=MAX_QUEUES).contains(queues)) {
         return Err(Problem::invalid(t!(
             "queues is {queues}; give 1 to {MAX_QUEUES}",
             "队列数为 {queues}，应在 1 到 {MAX_QUEUES} 之间"
         )));
     }
+
+    let word = ctx.fields.choice("permission", &PERMISSIONS.map(|(word, _)| word))?;
+    let permission = PERMISSIONS.iter().find(|(known, _)| Some(*known) == word).map(|(_, bits)| *bits);
+    let kind = ctx.fields.choice("type", &TYPES)?.filter(|_| is_new);
+    let attributes = kind.map(|kind| (TYPE_ATTRIBUTE.to_owned(), kind.to_owned())).into_iter().collect();
+    Ok(TopicUpdate { topic: topic.to_owned(), queues, permission, attributes })
+}
+
+/// Builds the request for one broker. The queues outside the topic's placement are not changed.
+fn edited(
+    update: &TopicUpdate,
+    before: Option<&TopicConfig>,
+    template: Option<&TopicConfig>,
+    is_placed: bool,
+) -> TopicConfig {
+    let update = TopicUpdate { queues: update.queues.filter(|_| is_placed), ..update.clone() };
     // Read queues never shrink here: producers with an old route still fill them.
-    (config.write_queue_nums, config.read_queue_nums) = (queues, config.read_queue_nums.max(queues));
-    if let Some(word) = ctx.fields.choice("permission", &PERMISSIONS.map(|(word, _)| word))? {
-        let bits = PERMISSIONS.iter().find(|(known, _)| *known == word).map_or(0, |(_, bits)| *bits);
-        config.perm = config.perm & !READ_WRITE | bits;
+    let last_used = before.map(|before| before.read_queue_nums - 1);
+
+    let mut config = update.config(before, template, last_used);
+    if before.is_some() {
+        // In a request, `attributes` lists only the changes.
+        config.attributes = update.attributes;
     }
-    // In a request, `attributes` lists only the changes.
-    let kind = ctx.fields.choice("type", &TYPES)?.filter(|_| before.is_none());
-    config.attributes = kind.map(|kind| (TYPE_ATTRIBUTE.to_owned(), kind.to_owned())).into_iter().collect();
-    Ok(config)
+    config
 }
 
 fn describe(config: &TopicConfig) -> Text {
@@ -256,4 +262,28 @@ fn describe(config: &TopicConfig) -> Text {
     );
     let kind = config.attributes.get(TYPE_ATTRIBUTE).map(|kind| type_label(kind));
     Text::join([queues, permission_label(permission(config))].into_iter().chain(kind), t!(", ", "，"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn added_broker_group_gets_the_attributes_and_an_existing_one_keeps_its_read_queues() {
+        let config = |read_queue_nums, write_queue_nums| TopicConfig {
+            read_queue_nums,
+            write_queue_nums,
+            ..TopicConfig::default()
+        };
+        let fifo = |config| TopicConfig {
+            attributes: [(TYPE_ATTRIBUTE.to_owned(), "FIFO".to_owned())].into(),
+            ..config
+        };
+        let existing = fifo(config(8, 8));
+        let update = TopicUpdate { queues: Some(2), ..TopicUpdate::default() };
+
+        assert_eq!(edited(&update, None, Some(&existing), true), fifo(config(2, 2)));
+        assert_eq!(edited(&update, Some(&existing), None, true), config(8, 2));
+        assert_eq!(edited(&update, Some(&existing), None, false), config(8, 8));
+    }
 }

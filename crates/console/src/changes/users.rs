@@ -81,7 +81,7 @@ pub async fn put(ctx: &RequestContext) -> Result<Change> {
             ),
         )
     };
-    let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await;
+    let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await.map(|()| true);
     on_all_masters(ctx, title, effect, exists, put).await
 }
 
@@ -89,7 +89,7 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     let name = ctx.fields.required("user")?.to_owned();
     ensure_unmanaged(ctx, USER, &name, how_to_delete())?;
     let title = t!("Delete user {name}", "删除用户 {name}");
-    let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await;
+    let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await.map(|()| true);
     on_all_masters(
         ctx,
         title,
@@ -145,7 +145,7 @@ pub async fn grant(ctx: &RequestContext) -> Result<Change> {
         decision == DENY,
     );
     let acl = users::custom_acl(name, entry);
-    let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await;
+    let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await.map(|()| true);
     on_all_masters(
         ctx,
         title,
@@ -169,13 +169,7 @@ pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
         t!("remove {resource} from spec.policies there", "请从其 spec.policies 中移除 {resource}"),
     )?;
     let title = t!("Remove the ACL entry of {name} for {resource}", "移除 {name} 对 {resource} 的 ACL 条目");
-    let delete = async move |client: Client| {
-        // Rewrite the whole ACL, because a delete request would not remove an entry of the default policy.
-        let Some(mut acl) = users::get_acl(&client, &name, TIMEOUT).await? else { return Ok(()) };
-        acl.policies.iter_mut().for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
-        acl.policies.retain(|policy| !policy.entries.is_empty());
-        users::set_acl(&client, &acl, TIMEOUT).await
-    };
+    let delete = async move |client: Client| users::revoke(&client, &name, &resource, TIMEOUT).await;
     on_all_masters(
         ctx,
         title,
@@ -189,12 +183,13 @@ pub async fn revoke(ctx: &RequestContext) -> Result<Change> {
     .await
 }
 
+/// Previews a request to every master. The request returns false if it found nothing to change.
 async fn on_all_masters(
     ctx: &RequestContext,
     title: Text,
     effect: Text,
     dangerous: bool,
-    request: impl AsyncFn(Client) -> std::result::Result<(), RequestError> + 'static,
+    request: impl AsyncFn(Client) -> std::result::Result<bool, RequestError> + 'static,
 ) -> Result<Change> {
     let (brokers, reader) = (all_masters(ctx).await?, ctx.reader().clone());
     let rows = brokers.iter().map(|broker| vec![Text::verbatim(&broker.name)]).collect();
@@ -207,12 +202,14 @@ async fn on_all_masters(
         path: "/access".to_owned(),
     };
     preview.with_work(async move {
+        let describe = |has_changed| {
+            if has_changed { t!("saved", "已保存") } else { t!("nothing to change", "无需修改") }
+        };
         let mut outcomes = Vec::new();
         for broker in &brokers {
             let response =
                 broker.call_master(reader.connections(), "change access", |client| request(client)).await;
-            outcomes
-                .push(Outcome::of(Text::verbatim(&broker.name), response.map(|()| t!("saved", "已保存"))));
+            outcomes.push(Outcome::of(Text::verbatim(&broker.name), response.map(describe)));
         }
         outcomes
     })
