@@ -28,10 +28,28 @@ pub fn input(file: &Path) -> anyhow::Result<String> {
     }
     let mut bytes = Vec::new();
     std::io::stdin().read_to_end(&mut bytes)?;
-    manifest::encoding::decode(&bytes).map_err(anyhow::Error::msg)
+    decode(&bytes)
 }
 
 /// Reads and decodes any text file. The caller adds the file's name to errors.
 pub fn text(file: &Path) -> anyhow::Result<String> {
-    manifest::encoding::decode(&std::fs::read(file)?).map_err(anyhow::Error::msg)
+    decode(&std::fs::read(file)?)
+}
+
+/// Also converts lines that end with a carriage return only, which `str::lines` would read as one line.
+fn decode(bytes: &[u8]) -> anyhow::Result<String> {
+    let text = manifest::encoding::decode(bytes).map_err(anyhow::Error::msg)?;
+    Ok(if text.trim_end().contains('\n') { text } else { text.replace("\r\n", "\n").replace('\r', "\n") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_of_line_end_gives_the_same_lines() {
+        for text in ["# a\nb\n", "# a\r\nb\r\n", "# a\rb\r", "# a\rb\r\n"] {
+            assert_eq!(Vec::from_iter(decode(text.as_bytes()).unwrap().lines()), ["# a", "b"], "{text:?}");
+        }
+    }
 }

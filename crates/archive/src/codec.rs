@@ -78,7 +78,12 @@ impl Codec {
                 "expected one key of at least {MIN_KEY_CHARS} characters per line; create one with: openssl rand -base64 32"
             ));
         }
-        Ok(Codec { keys: secrets.into_iter().map(Key::derive).collect(), ignores_signatures: false })
+
+        // Older releases took lines that end with a carriage return only for one key. It stays valid for reading.
+        let split = secrets.iter().flat_map(|line| line.split('\r')).map(str::trim);
+        let joined = secrets.iter().copied().filter(|line| line.contains('\r'));
+        let keys = split.filter(|secret| secret.chars().count() >= MIN_KEY_CHARS).chain(joined);
+        Ok(Codec { keys: keys.map(Key::derive).collect(), ignores_signatures: false })
     }
 
     /// Returns a codec without keys that also reads the journal of an encrypted archive. Only for display.
@@ -277,6 +282,13 @@ mod tests {
         let mut object = Vec::new();
         codec.push_block("g/chunks/1", b"a payment", &mut object);
         object
+    }
+
+    #[test]
+    fn carriage_returns_separate_keys_and_the_key_of_older_releases_stays() {
+        let text = format!("{NEW}\r{OLD}");
+        let older = Codec { keys: [Key::derive(&text)].into(), ignores_signatures: false };
+        assert_eq!(keyed(&text).key_ids(), [keyed(NEW), keyed(OLD), older].map(|codec| codec.key_ids()[0]));
     }
 
     #[test]

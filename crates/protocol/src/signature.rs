@@ -80,7 +80,7 @@ impl Credentials {
     /// # Errors
     /// The first other line that lacks a name or a secret.
     pub fn parse_lines(text: &str) -> Result<Vec<Credentials>, BadLine> {
-        let lines = text.lines().map(str::trim).zip(1..);
+        let lines = text.lines().flat_map(|line| line.split('\r')).map(str::trim).zip(1..);
         let parse = |(line, number): (&str, usize)| match line.split_once(':') {
             Some((user, secret)) if !user.is_empty() && !secret.is_empty() => {
                 Ok(Credentials::new(user, secret))
@@ -347,6 +347,7 @@ mod tests {
         let read = Credentials::parse_lines("# note\n\nann:x:y\r\n").unwrap();
         assert_eq!(read, [Credentials::new("ann", "x:y")]);
         assert_eq!(format!("{read:?}"), r#"[Credentials { user: "ann", secret: .. }]"#);
+        assert_eq!(Credentials::parse_lines("# note\r\rann:x:y\r").unwrap(), read);
         assert_eq!(Credentials::parse_lines("ann:x\nbob:"), Err(BadLine(2)));
     }
 }

@@ -149,6 +149,7 @@ impl Input {
         self.skip(chunk)?;
         let limit = if self.format == Some(InputFormat::Json) { MAX_JSON_LINE_BYTES } else { MAX_BODY_BYTES };
         let (mut line, mut is_first_message) = (Vec::new(), true);
+        let mut has_warned = false;
         loop {
             // The next read may block, and a slow writer's messages must not wait for it.
             if chunk.items.len() == MAX_CHUNK_MESSAGES || !self.reader.buffer().contains(&b'\n') {
@@ -159,8 +160,19 @@ impl Input {
             if length == 0 {
                 return Ok(());
             }
+            if chunk.last_line == 0 {
+                check_line_ends(&line)?;
+            }
             ensure!(length <= limit, too_large(limit));
+
             let content = without_framing(&line);
+            if self.format.is_none() && !has_warned && content.contains(&b'\r') {
+                has_warned = true;
+                output::note(&format!(
+                    "gantry: warning: line {} has a carriage return (CR), which stays in its message; only LF and CRLF end a line",
+                    chunk.last_line + 1
+                ));
+            }
             if content.trim_ascii().is_empty() {
                 chunk.blank_lines += 1;
             } else {
@@ -176,8 +188,18 @@ impl Input {
     }
 
     fn skip(&mut self, chunk: &mut Chunk) -> anyhow::Result<()> {
+        let mut start = Vec::new();
         while chunk.last_line < self.skip_lines {
-            let length = self.reader.skip_until(b'\n')?;
+            start.clear();
+            let mut length =
+                self.reader.by_ref().take(MAX_BODY_BYTES as u64).read_until(b'\n', &mut start)?;
+            if chunk.last_line == 0 {
+                check_line_ends(&start)?;
+            }
+            if length == MAX_BODY_BYTES && !start.ends_with(b"\n") {
+                length += self.reader.skip_until(b'\n')?;
+            }
+
             ensure!(length > 0, "the input ends here, but --skip-lines is {}", self.skip_lines);
             chunk.last_line += 1;
             chunk.position += length as u64;
@@ -232,6 +254,15 @@ fn check_start(start: &[u8], format: Option<InputFormat>) -> anyhow::Result<()> 
     ensure!(
         format.is_some() || !start.contains(&0),
         "the input is binary; add --format whole to send it as one message, or --format lines to split it at line feeds"
+    );
+    Ok(())
+}
+
+/// Rejects input that has carriage returns and no line feed. It may be many lines or one message, such as one of HL7.
+fn check_line_ends(first_line: &[u8]) -> anyhow::Result<()> {
+    ensure!(
+        first_line.ends_with(b"\n") || !without_framing(first_line).contains(&b'\r'),
+        "the lines end with a carriage return (CR) only; convert them with tr '\\r' '\\n', or add --format whole to send the input as one message"
     );
     Ok(())
 }
@@ -299,6 +330,27 @@ mod tests {
             [r"1:\xef\xbb\xbf\x00\r\n\n"]
         );
         assert_eq!(read(b"\0\n", Some(InputFormat::Lines), 0).0.concat(), [r"1:\x00"]);
+    }
+
+    #[test]
+    fn file_with_only_carriage_returns_is_rejected_before_anything_is_sent() {
+        let large = b"a\r".repeat(MAX_BODY_BYTES);
+        let cases: [(&[u8], _, _); 5] = [
+            (b"a\rb\r", None, 0),
+            (b"a\rb", Some(InputFormat::Lines), 0),
+            (b"{}\r{}\r", Some(InputFormat::Json), 0),
+            (b"header\ra\r", None, 1),
+            (&large, None, 0),
+        ];
+        for (bytes, format, skip_lines) in cases {
+            let (chunks, error) = read(bytes, format, skip_lines);
+            assert!(
+                chunks.is_empty() && error.unwrap().1.starts_with("the lines end with a carriage return")
+            );
+        }
+
+        assert_eq!(read(b"a\r", None, 0).0.concat(), ["1:a"]);
+        assert_eq!(read(b"a\rb\nc\rd", None, 0).0.concat(), [r"1:a\rb", r"2:c\rd"]);
     }
 
     #[test]
