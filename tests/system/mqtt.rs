@@ -12,6 +12,7 @@ pub mod fixture;
 mod ledger;
 mod names;
 mod outages;
+mod packet_ids;
 mod persistence;
 mod rejections;
 mod retained;

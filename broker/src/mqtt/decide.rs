@@ -8,8 +8,8 @@ use std::sync::Arc;
 use protocol::binary::Binary;
 use protocol::mqtt::names::{SHARE_GROUP_PREFIX, property, split_share};
 use protocol::mqtt::{
-    Action, Connect, Entry, Limits, MAX_SESSION_BYTES, Message, Positions, SessionKey, SessionState, Share,
-    Subscription, Verdict, Will, WriteHeader,
+    Action, Connect, Entry, Limits, MAX_IN_FLIGHT, MAX_SESSION_BYTES, MAX_SHARES, Message, Positions,
+    SessionKey, SessionState, Share, Subscription, Verdict, Will, WriteHeader,
 };
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use remoting::shares::{self, Shares};
@@ -17,14 +17,12 @@ use store::Queue;
 
 use super::change::{Change, ConnectionId, GatewayRow, Presence, Retained, Session};
 use super::renamed;
-use super::state::{RETAINED_BYTES, State, session_bytes, subscription_bytes, will_bytes};
+use super::state::{RETAINED_BYTES, State, UNRELEASED_BYTES, session_bytes, subscription_bytes, will_bytes};
 
 /// Maximum number of gateways with a lease.
 const MAX_GATEWAYS: usize = 4096;
-/// Maximum number of shared subscriptions, each of which is a consumer group.
-const MAX_SHARES: usize = 10_000;
-/// Maximum number of a session's deliveries in flight, and of its unreleased messages.
-const MAX_IN_FLIGHT: usize = 1024;
+/// Unreleased packet identifiers that a session may have even when `mqttMaxSessionBytes` is reached.
+const GUARANTEED_UNRELEASED: usize = 1024;
 /// Bytes of a record's properties that are reserved for the broker.
 const PROPERTIES_HEADROOM: usize = 512;
 /// How many characters of a share name appear in the name of its consumer group.
@@ -353,8 +351,8 @@ impl Decision<'_> {
             if session.state.unreleased.contains(&packet_id) {
                 return Ok(());
             }
-            if session.state.unreleased.len() >= MAX_IN_FLIGHT {
-                return Err(Verdict::SessionsFull);
+            if session.state.unreleased.len() >= GUARANTEED_UNRELEASED {
+                self.check_session_growth(&session.key.user, UNRELEASED_BYTES, limits)?;
             }
         }
 
@@ -439,7 +437,7 @@ impl Decision<'_> {
             return Ok(share.clone());
         }
         if self.state.share_groups.len() >= MAX_SHARES {
-            return Err(Verdict::SessionsFull);
+            return Err(Verdict::TooManySessions);
         }
 
         let legal = |c: char| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' };

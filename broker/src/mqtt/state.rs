@@ -13,6 +13,8 @@ use crate::connection::wake::WakeHandle;
 /// Approximate memory of a session and of a retained message, besides their parts of variable size.
 const SESSION_BYTES: usize = 512;
 pub const RETAINED_BYTES: usize = 256;
+/// Approximate memory of an unreleased packet identifier in its tree.
+pub const UNRELEASED_BYTES: usize = 8;
 
 /// Rows change only through [`State::apply`].
 #[derive(Default)]
@@ -153,10 +155,10 @@ impl State {
             }
             Change::Unsubscribe { id, filter } => self.set_subscription(id, &filter, None),
             Change::AddUnreleased { id, packet_id } => self.edit_progress(id, |session| {
-                session.state.unreleased.push(packet_id);
+                session.state.unreleased.insert(packet_id);
             }),
             Change::Release { id, packet_id } => self.edit_progress(id, |session| {
-                session.state.unreleased.retain(|known| *known != packet_id);
+                session.state.unreleased.remove(&packet_id);
             }),
             Change::Sent { id, delivery } => self.edit_progress(id, |session| {
                 let InFlight { broker, location, is_from_retained, .. } = &delivery;
@@ -385,7 +387,7 @@ pub fn subscription_bytes(subscription: &Subscription) -> usize {
 fn progress_bytes(Session { state, .. }: &Session) -> usize {
     positions_bytes(&state.positions)
         + 2 * size_of::<InFlight>() * state.in_flight.len()
-        + 2 * state.unreleased.len()
+        + UNRELEASED_BYTES * state.unreleased.len()
 }
 
 fn positions_bytes(positions: &Positions) -> usize {

@@ -5,10 +5,12 @@
 //! | integers | big-endian, fixed width |
 //! | `bool` | one byte, 0 or 1 |
 //! | `String`, `Box<[u8]>`, `Vec<T>` | the number of bytes or items as a `u32`, then each |
+//! | `BTreeSet<T>` | as a `Vec<T>`, in any order |
 //! | `Option<T>` | a `bool`, then the value if there is one |
 //! | a struct or pair | its fields in order |
 //! | an enum | its tag as one byte, then the variant's fields in order |
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Maximum memory of one decoded list. An item can be many times larger than its encoding.
@@ -182,6 +184,17 @@ impl<T: Binary> Binary for Vec<T> {
     }
 }
 
+impl<T: Binary + Ord> Binary for BTreeSet<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        (self.len() as u32).put(out);
+        self.iter().for_each(|item| item.put(out));
+    }
+
+    fn take(input: &mut &[u8]) -> Result<Self, Malformed> {
+        Vec::take(input).map(BTreeSet::from_iter)
+    }
+}
+
 impl<T: Binary> Binary for Option<T> {
     fn put(&self, out: &mut Vec<u8>) {
         self.is_some().put(out);
@@ -226,6 +239,12 @@ mod tests {
     }
 
     const BYTES: &[u8] = b"\x07\0\0\0\x02hi\0\0\0\x02\0\x01\0\x01\x02\x01\x01";
+
+    #[test]
+    fn set_is_encoded_as_the_list_that_older_releases_store() {
+        let set = BTreeSet::<u16>::from_bytes(&vec![9_u16, 2].to_bytes()).unwrap();
+        assert_eq!(set.to_bytes(), [0, 0, 0, 2, 0, 2, 0, 9]);
+    }
 
     #[test]
     fn values_have_the_documented_bytes() {

@@ -110,7 +110,10 @@ impl<'a> Attachment<'a> {
 
     /// Writes a round whose entries have no other verdict than success and the end of the connection.
     pub async fn write_all(&self, round: Round) -> Result<(), Rejection> {
-        self.write(round).await?.into_iter().try_for_each(|verdict| Rejection::check(verdict).map(drop))
+        self.write(round)
+            .await?
+            .into_iter()
+            .try_for_each(|verdict| Rejection::check_progress(verdict).map(drop))
     }
 
     /// Ends the connection after the entries of `round`. They are written even if this times out.

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use frontend::error::{Code, ResponseError};
-use protocol::mqtt::{MAX_SESSION_BYTES, Verdict};
+use protocol::mqtt::{MAX_IN_FLIGHT, MAX_SESSION_BYTES, MAX_SHARES, Verdict};
 
 /// A reason code, and its label in metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,9 +95,9 @@ impl Rejection {
             Verdict::LeaseExpired => Rejection::lease_expired(),
             Verdict::TooManySessions => Reason::SESSIONS_FULL
                 .error("the cluster or this user has too many sessions; delete some or raise mqttMaxSessions"),
-            Verdict::SessionsFull => Reason::SESSIONS_FULL.error(format_args!(
-                "the sessions of the cluster or of this user exceed mqttMaxSessionBytes, or this one exceeds {MAX_SESSION_BYTES} bytes"
-            )),
+            Verdict::SessionsFull => Reason::SESSIONS_FULL.error(
+                "the sessions of the cluster or of this user exceed mqttMaxSessionBytes; delete some or raise it",
+            ),
             Verdict::RetainedFull => Reason::RETAINED_FULL
                 .error("the cluster or this user has too many retained messages; delete some or raise mqttMaxRetainedBytes"),
             Verdict::TooLarge => Reason::TOO_LARGE.error("the payload exceeds the brokers' maxMessageSize"),
@@ -106,6 +106,29 @@ impl Rejection {
             ),
             Verdict::Unavailable => Reason::UNAVAILABLE.error("the disk of the home group's master is full"),
         })
+    }
+
+    /// Like [`Rejection::check`], for a subscription.
+    pub fn check_subscription(verdict: Verdict) -> Result<Verdict, Rejection> {
+        match verdict {
+            Verdict::TooManySessions => Err(Reason::SESSIONS_FULL.error(format_args!(
+                "the cluster has its maximum of {MAX_SHARES} shared subscriptions; delete unused sessions"
+            ))),
+            Verdict::SessionsFull => Err(Reason::SESSIONS_FULL.error(format_args!(
+                "the sessions of the cluster or of this user exceed mqttMaxSessionBytes, or this one exceeds {MAX_SESSION_BYTES} bytes"
+            ))),
+            other => Rejection::check(other),
+        }
+    }
+
+    /// Like [`Rejection::check`], for the progress of deliveries.
+    pub fn check_progress(verdict: Verdict) -> Result<Verdict, Rejection> {
+        match verdict {
+            Verdict::SessionsFull => Err(Reason::SESSIONS_FULL.error(format_args!(
+                "the session has its maximum of {MAX_IN_FLIGHT} deliveries in flight; acknowledge them"
+            ))),
+            other => Rejection::check(other),
+        }
     }
 }
 

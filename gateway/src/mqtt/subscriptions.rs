@@ -211,7 +211,7 @@ impl<'a> Subscriptions<'a> {
         for (verdict, (index, subscription)) in
             attachment.write(round).await?.into_iter().skip(skipped).zip(written)
         {
-            match Rejection::check(verdict) {
+            match Rejection::check_subscription(verdict) {
                 Ok(Verdict::Shared { share }) => {
                     let subscription = Arc::new(Subscription {
                         share: Some(share.into()),

@@ -1,8 +1,11 @@
+import com.hivemq.client.mqtt.datatypes.MqttQos;
+import com.hivemq.client.mqtt.mqtt3.Mqtt3Client;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
@@ -28,6 +31,8 @@ public final class Checks {
         try {
             run("tcp://127.0.0.1:" + arguments[0], "ws://127.0.0.1:" + arguments[1], arguments[2]);
             System.out.println("ok: Paho for Java and RocketMQ's client");
+            publishWithoutWaiting(Integer.parseInt(arguments[0]));
+            System.out.println("ok: HiveMQ's client");
             System.exit(0);
         } catch (Exception | AssertionError e) {
             e.printStackTrace();
@@ -80,6 +85,19 @@ public final class Checks {
             expect(payload, "cold", "K");
         }
         v3.unsubscribe("t/java/+");
+    }
+
+    /** With MQTT 3.1.1, HiveMQ's client has as many QoS 2 messages in flight as there are packet identifiers. */
+    private static void publishWithoutWaiting(int port) throws Exception {
+        var client = Mqtt3Client.builder().serverHost("127.0.0.1").serverPort(port).buildAsync();
+        client.connect().get(120, TimeUnit.SECONDS);
+
+        var results = new CompletableFuture<?>[10_000];
+        for (int i = 0; i < results.length; i++) {
+            results[i] = client.publishWith().topic("burst").qos(MqttQos.EXACTLY_ONCE).payload(new byte[1]).send();
+        }
+        CompletableFuture.allOf(results).get(120, TimeUnit.SECONDS);
+        client.disconnect().get(120, TimeUnit.SECONDS);
     }
 
     private static void expect(byte[] payload, String tag, String unit) throws InterruptedException {

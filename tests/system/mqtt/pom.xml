@@ -8,6 +8,11 @@
   <dependencies>
     <dependency><groupId>org.eclipse.paho</groupId><artifactId>org.eclipse.paho.client.mqttv3</artifactId><version>1.2.5</version></dependency>
     <dependency><groupId>org.eclipse.paho</groupId><artifactId>org.eclipse.paho.mqttv5.client</artifactId><version>1.2.5</version></dependency>
+    <dependency>
+      <groupId>com.hivemq</groupId><artifactId>hivemq-mqtt-client</artifactId><version>1.3.17</version>
+      <!-- RocketMQ's client brings all of Netty in one jar. -->
+      <exclusions><exclusion><groupId>io.netty</groupId><artifactId>*</artifactId></exclusion></exclusions>
+    </dependency>
     <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>5.3.3</version></dependency>
   </dependencies>
 </project>

@@ -1,5 +1,7 @@
 //! Sessions and messages. These types are also stored in the MQTT journal, so their fields never change.
 
+use std::collections::BTreeSet;
+
 crate::binary_types! {
     /// Identifies a session.
     #[derive(Default, PartialOrd, Ord, Hash)]
@@ -110,7 +112,7 @@ crate::binary_types! {
         /// In the order in which they were sent.
         pub in_flight: Vec<InFlight>,
         /// Packet identifiers of the client's QoS 2 messages that are stored, but not yet released.
-        pub unreleased: Vec<u16>,
+        pub unreleased: BTreeSet<u16>,
     }
 }
 

@@ -7,6 +7,10 @@ use super::state::{InFlight, Message, Positions, SessionKey, Share, Subscription
 pub const MAX_ENTRIES: usize = 8192;
 /// Maximum size of one session's stored state, which must fit one journal record.
 pub const MAX_SESSION_BYTES: usize = 3 << 20;
+/// Maximum number of a session's deliveries in flight.
+pub const MAX_IN_FLIGHT: usize = 1024;
+/// Maximum number of shared subscriptions, each of which is a consumer group.
+pub const MAX_SHARES: usize = 10_000;
 
 crate::binary_types! {
     /// Identifies a write. A gateway repeats a write unchanged until it has a response, and only then sends the next.
@@ -86,7 +90,7 @@ crate::binary_types! {
         Vacate { key: SessionKey, force: bool } = 12,
     }
 
-    /// The result of an entry.
+    /// The result of an entry. Verdicts are stored and older releases read them, so the action tells some limits apart.
     pub enum Verdict {
         /// Applied.
         Done = 0,
@@ -100,9 +104,10 @@ crate::binary_types! {
         Fenced = 4,
         /// The gateway's lease has expired, which ended all its connections.
         LeaseExpired = 5,
-        /// [`Limits::sessions`], or the user's share of it, is reached.
+        /// [`Limits::sessions`], or the user's share of it, is reached. For [`Action::Subscribe`], it is [`MAX_SHARES`].
         TooManySessions = 6,
-        /// [`Limits::session_bytes`], the user's share of it, or [`MAX_SESSION_BYTES`] is reached.
+        /// [`Limits::session_bytes`], the user's share of it, or [`MAX_SESSION_BYTES`] is reached. For
+        /// [`Action::Sent`], it is [`MAX_IN_FLIGHT`].
         SessionsFull = 7,
         /// [`Limits::retained_bytes`], or the user's share of it, is reached.
         RetainedFull = 8,
