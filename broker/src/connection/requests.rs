@@ -241,6 +241,8 @@ requests! {
     GET_BROKER_HA_STATUS                     Broker     Serve     Never        Other     General;
     GET_BROKER_EPOCH_CACHE                   Broker     Serve     Never        Other     General;
     GET_ARCHIVE_STATUS                       Broker     Serve     Never        Other     General;
+    GET_DISK_USAGE                           Broker     Serve     Never        Other     Search;
+    GET_TOPIC_SIZES                          Broker     Serve     Never        Other     Search;
     RESTORE_TOPIC                            Broker     Serve     Never        Other     General;
     DELETE_EXPIRED_COMMITLOG                 Broker     Serve     Never        Other     General;
     CLEAN_EXPIRED_CONSUMEQUEUE               Broker     Serve     Never        Other     General;

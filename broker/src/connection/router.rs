@@ -18,8 +18,8 @@ use crate::connection::requests::{self, OnSlave, Server};
 use crate::connection::response::HandlerResult;
 use crate::connection::subscription_wait;
 use crate::handlers::admin::{
-    cleaning, connections, consumers, groups, ha, messages, offsets, queue_layouts, queues, replication,
-    runtime, settings, stats, topics, unsupported, users,
+    cleaning, connections, consumers, disk, groups, ha, messages, offsets, queue_layouts, queues,
+    replication, runtime, settings, stats, topics, unsupported, users,
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, queue_offset, recall_message, resend_dead_letter,
@@ -342,6 +342,8 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
                 || ResponseError::new(ResponseCode::QUERY_NOT_FOUND, "this broker has no archive");
             HandlerResult::body(&archive::status::build(broker).ok_or_else(no_archive)?)
         }
+        RequestCode::GET_DISK_USAGE => HandlerResult::body(&disk::usage(broker)?),
+        RequestCode::GET_TOPIC_SIZES => HandlerResult::body(&disk::topic_sizes(&broker.store)),
         RequestCode::RESTORE_TOPIC => {
             let request: RestoreTopic<'_> = decode(frame)?;
             let progress = HandlerResult::body(&archive::topic::on_request(broker, &request)?);

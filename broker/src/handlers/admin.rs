@@ -4,6 +4,7 @@ mod attributes;
 pub mod cleaning;
 pub mod connections;
 pub mod consumers;
+pub mod disk;
 pub mod groups;
 pub mod ha;
 pub mod messages;

@@ -287,6 +287,8 @@ fn broker_requirements(
         | Code::GET_BROKER_LITE_INFO
         | Code::GET_OPEN_TRANSACTIONS
         | Code::GET_ARCHIVE_STATUS
+        | Code::GET_DISK_USAGE
+        | Code::GET_TOPIC_SIZES
         | Code::MQTT_STATUS
         | Code::MQTT_LIST_SESSIONS
         | Code::MQTT_GET_SESSION

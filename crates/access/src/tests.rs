@@ -97,7 +97,7 @@ fn listed_permissions_are_necessary_and_sufficient() {
         (&[208], "consumerGroup=G topicList=T;U", "Group:G Get;Topic:T Get;Topic:U Get"),
         (&[21], "", "Topic:* List"),
         (&[19051], "topic=T target=U", "Cluster:C Update;Topic:T Sub;Topic:U Create"),
-        (&[26, 3005, 19001, 19050, 19065, 19066, 19067], "", "Cluster:C Get"),
+        (&[26, 3005, 19001, 19050, 19065, 19066, 19067, 19120, 19121], "", "Cluster:C Get"),
         (&[25, 3001, 3008, 19062, 19068], "", "Cluster:C Update"),
     ];
     for (codes, request, permissions) in cases {

@@ -20,6 +20,7 @@ pub mod consumer_list;
 pub mod consumer_status;
 pub mod controller_status;
 pub mod data_version;
+pub mod disk_usage;
 pub mod epoch_cache;
 pub mod failover;
 pub mod group_list;

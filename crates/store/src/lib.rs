@@ -12,6 +12,7 @@
 //!   [`retention`] (old segments)
 //! - Controller mode: `confirmed` (confirm offset), and `epochs`, `unclean_shutdown` and `starts` (offsets of idle
 //!   queues), which persist through `meta_file`
+//! - `usage`, `topic_sizes`: how fast the disk fills, and which topics take the space
 //! - `invariants`: assertions on the log's offsets and segments
 //! - [`time`]: store timestamps that tolerate a wrong clock
 //! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): rejects stores written in a newer format
@@ -49,9 +50,11 @@ mod starts;
 pub mod store;
 mod threads;
 pub mod time;
+mod topic_sizes;
 mod torn;
 mod truncate;
 mod unclean_shutdown;
+mod usage;
 
 pub use config::StoreConfig;
 pub use damage::Unreadable;

@@ -1,6 +1,7 @@
 //! Disk space management: deletes old segments, and rejects writes before the disk is completely full.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -16,6 +17,8 @@ use crate::store::Store;
 impl Store {
     /// Deletes the segments that the retention policy allows, and updates whether writes are rejected.
     pub fn enforce_retention(&self, now_ms: i64) {
+        self.sample_end(now_ms);
+
         // Flushes do not sync the checksums. Syncing them here bounds how many a power loss can discard.
         let active = self.segment_of(self.flushed_offset().saturating_sub(1));
         if let Ok(Err(e)) = active.map(|segment| segment.checksums.sync()) {
@@ -129,24 +132,31 @@ impl Store {
     /// Returns the space of the file system or of the configured quota, whichever is fuller.
     pub fn space(&self) -> io::Result<Space> {
         let all = self.disk.space(&self.log_dir)?;
-        let Some(total) = self.config.space_bytes else { return Ok(all) };
+        Ok(self.quota_space()?.filter(|own| own.used_percent() > all.used_percent()).unwrap_or(all))
+    }
+
+    /// Returns the space of the configured quota, if there is one.
+    pub(crate) fn quota_space(&self) -> io::Result<Option<Space>> {
+        let Some(total) = self.config.space_bytes else { return Ok(None) };
 
         let mut used_bytes = 0;
         let checksums = checksums::dir(&self.log_dir);
         let set_aside = set_aside::dir(&self.log_dir);
         for dir in [&self.log_dir, &self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
             for name in disk::list_if_exists(&*self.disk, dir)? {
-                // A file that was removed meanwhile counts as empty.
-                used_bytes +=
-                    self.disk.open(&dir.join(name), Create::No).and_then(|file| file.len()).unwrap_or(0);
+                used_bytes += self.file_bytes(&dir.join(name));
             }
         }
 
-        let own = Space { total, free: total.saturating_sub(used_bytes) };
-        Ok(if own.used_percent() > all.used_percent() { own } else { all })
+        Ok(Some(Space { total, free: total.saturating_sub(used_bytes) }))
     }
 
-    fn sealed_segments(&self, now_ms: i64) -> Vec<SegmentInfo> {
+    /// Returns the size of a file. One that was removed meanwhile counts as empty.
+    pub(crate) fn file_bytes(&self, path: &Path) -> u64 {
+        self.disk.open(path, Create::No).and_then(|file| file.len()).unwrap_or(0)
+    }
+
+    pub(crate) fn sealed_segments(&self, now_ms: i64) -> Vec<SegmentInfo> {
         // Read the segments first: any that is complete by then is either sealed or in `pending_seals`.
         let mut segments: Vec<_> = self.segments.read().iter().cloned().collect();
         segments.pop();

@@ -50,6 +50,7 @@ use crate::segment::Segment;
 use crate::starts::QueueStarts;
 use crate::threads::Threads;
 use crate::unclean_shutdown::UncleanShutdown;
+use crate::usage::RecentEnds;
 
 /// Why a store cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -142,6 +143,7 @@ pub struct Store {
     pub(crate) used_percent: AtomicU8,
     /// When an unexpired segment was last deleted for lack of space, in ms since the Unix epoch.
     pub(crate) removed_early_ms: Mutex<Option<i64>>,
+    pub(crate) recent_ends: Mutex<RecentEnds>,
     stopped: watch::Sender<Option<String>>,
     pub(crate) threads: Arc<Threads>,
     opened: RecoverySummary,
@@ -263,6 +265,7 @@ impl Store {
             full: AtomicBool::new(false),
             used_percent: AtomicU8::new(0),
             removed_early_ms: Mutex::new(None),
+            recent_ends: Mutex::default(),
             stopped: watch::Sender::new(None),
             threads: Arc::new(Threads::new(config.flush_interval)),
             opened,

@@ -84,6 +84,9 @@ fn put_member(broker: &Broker, put: &mut impl FnMut(&str, String)) {
     put("bootTimestamp", broker.boot_ms.to_string());
     put("startAcceptSendRequestTimeStamp", broker.boot_ms.to_string());
     put("runtime", runtime_text(now_ms() - broker.boot_ms));
+    if let Some((_namespace, pod)) = broker.config.pod_name.as_ref().and_then(|name| name.split_once('/')) {
+        put("podName", pod.to_owned());
+    }
     if let Some(failover) = &broker.failover {
         let group = failover.assignment().map(|assignment| assignment.group.clone()).unwrap_or_default();
         put("memberId", failover.member.to_string());

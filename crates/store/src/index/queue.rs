@@ -199,6 +199,19 @@ impl Queue {
         first..next.first().filter(|e| is_read && e.physical < range.end).map_or(end, |e| e.queue_offset + 1)
     }
 
+    /// Returns the number of offsets from its first to its last record.
+    pub(crate) fn offset_span(&self) -> u64 {
+        let inner = self.inner.read();
+        inner.parts.front().map_or(0, |part| inner.next - part.first)
+    }
+
+    /// Returns the offsets of each part, and whether its entries are in an index file.
+    pub(crate) fn part_offsets(&self) -> Vec<(Range<u64>, bool)> {
+        let offsets = |part: &Part| part.first..part.first + u64::from(part.count);
+        let inner = self.inner.read();
+        inner.parts.iter().map(|part| (offsets(part), matches!(part.body, Body::Sealed { .. }))).collect()
+    }
+
     /// Returns the offsets that are missing between its first and its last record.
     pub(crate) fn gaps(&self) -> Vec<Range<u64>> {
         let inner = self.inner.read();

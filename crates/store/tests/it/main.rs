@@ -16,4 +16,5 @@ mod scrub_cache;
 mod store;
 mod threads;
 mod truncate;
+mod usage;
 mod wrong_clock;

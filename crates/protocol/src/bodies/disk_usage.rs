@@ -1,0 +1,81 @@
+//! What a broker reports about its disk, a Gantry extension. Times are Unix milliseconds by the broker's clock.
+
+use serde::{Deserialize, Serialize};
+
+/// The response to GET_DISK_USAGE (19120): everything that a forecast depends on.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DiskUsage {
+    pub now_ms: i64,
+    /// The file system, and `storeSpaceBytes` if it is set. The thresholds apply to each.
+    pub volumes: Vec<Volume>,
+
+    pub log_begin: u64,
+    pub log_end: u64,
+    /// The end of the last segment file. Files are allocated at their full size, before they are needed.
+    pub allocated_end: u64,
+    pub segment_bytes: u64,
+    /// Size of the index and the checksums of the newest complete segment.
+    pub index_bytes: u64,
+    /// The store time of the first record.
+    pub oldest_ms: Option<i64>,
+    /// The ends of complete segments, the oldest first. For a long log, only every n-th.
+    pub segments: Vec<LogMark>,
+    /// The end of the log during the last hour or since the broker's start, the oldest first.
+    pub recent_ends: Vec<LogMark>,
+
+    pub retention_ms: i64,
+    /// Usage from which expired segments are deleted at any hour.
+    pub expiry_percent: u8,
+    /// Usage from which unexpired segments are deleted; `None` if they never are.
+    pub early_deletion_percent: Option<u8>,
+    pub rejection_percent: u8,
+    /// When a segment that had neither expired nor been archived was last deleted, since the broker's start.
+    pub deleted_early_ms: Option<i64>,
+    /// With an archive, the physical offset from which the log is kept until it is archived.
+    pub archived_end: Option<u64>,
+    /// Whether the archive is known to be failing or behind.
+    pub is_archive_behind: bool,
+    /// Whether pending messages protect the oldest complete segment.
+    pub is_oldest_pinned: bool,
+}
+
+/// A limit on the size of a store.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Volume {
+    pub total_bytes: u64,
+    pub used_bytes: u64,
+}
+
+/// Where the log ended at a time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct LogMark {
+    pub time_ms: i64,
+    pub physical: u64,
+}
+
+/// The response to GET_TOPIC_SIZES (19121).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct TopicSizes {
+    /// Size of the log, which also holds the records of deleted topics.
+    pub log_bytes: u64,
+    /// The topics that have records in the log, the largest first.
+    pub topics: Vec<TopicSize>,
+    /// The number of further topics, which do not fit into the response.
+    pub omitted: u64,
+}
+
+/// The records of one topic in a broker's log.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct TopicSize {
+    pub topic: String,
+    pub messages: u64,
+    /// `None` if its index could not be read in time.
+    pub bytes: Option<u64>,
+    /// Whether `bytes` is extrapolated from a sample of the messages.
+    pub estimated: bool,
+}
