@@ -19,11 +19,6 @@ const FRESH_STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for the cached status from `gantry up`.
 const LATEST_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Returns the present status of the cluster behind these routes, if `gantry up` runs it.
-pub async fn local_status(routes: &Routes) -> Option<ClusterStatus> {
-    Some(local_cluster(routes).await?.status)
-}
-
 /// Returns the cluster behind these routes with its present status, if `gantry up` runs it.
 pub async fn local_cluster(routes: &Routes) -> Option<ObservedCluster> {
     let runner = ManagedCluster::local(&routes.name_servers().join(";")).ok()?;
@@ -63,13 +58,27 @@ pub async fn warn_if_partial(arguments: &target::Arguments, routes: &Routes) {
     }
 }
 
+/// Returns the cluster of a command about a whole cluster, as the operator or `gantry up` last observed it.
+pub async fn latest_cluster(arguments: &target::Arguments) -> Option<ObservedCluster> {
+    latest_at(target::resolve(arguments, None).ok()?).await
+}
+
+/// Returns whether no `gantry up` on this machine runs these name servers.
+pub async fn is_standalone(addresses: &str) -> bool {
+    matches!(ManagedCluster::latest_local(addresses, LATEST_STATUS_TIMEOUT).await, Ok(None))
+}
+
 async fn latest(arguments: &target::Arguments) -> Option<ClusterStatus> {
-    let cluster = match arguments.topics_target().ok()? {
+    Some(latest_at(arguments.topics_target().ok()?).await?.status)
+}
+
+async fn latest_at(target: Target) -> Option<ObservedCluster> {
+    let cluster = match target {
         Target::NameServer { address, .. } => {
             ObservedCluster::read(&ManagedCluster::latest_local(&address, LATEST_STATUS_TIMEOUT).await.ok()??)
                 .ok()?
         }
         kubernetes => ManagedCluster::connect(kubernetes).await.ok()?.1,
     };
-    Some(cluster.status)
+    Some(cluster)
 }

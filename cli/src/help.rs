@@ -12,7 +12,7 @@ pub const SECTIONS: [(&str, &[&str]); 7] = [
     ("Get started", &["up", "advertise", "console"]),
     ("Messages", &["produce", "consume", "message", "dead-letters", "transaction", "mqtt"]),
     ("Topics, consumer groups and users", &["topic", "group", "access"]),
-    ("Diagnose a cluster", &["status", "explain", "report", "store", "bench"]),
+    ("Diagnose a cluster", &["status", "explain", "disks", "failovers", "report", "store", "bench"]),
     (
         "Change a cluster",
         &["plan", "restart", "approve", "switchover", "controllers", "replace-store", "migrate"],

@@ -19,7 +19,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("store", &["protocol"]),
     ("planner", &["protocol", "manifest", "layout"]),
     ("client", &["protocol", "layout", "remoting"]),
-    ("admin", &["protocol", "client"]),
+    ("admin", &["protocol", "manifest", "planner", "client"]),
     ("replication", &["protocol", "tls", "remoting", "store"]),
     ("namesrv", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{ControllersStatus, GroupStatus, LastFailover};
 use planner::labels::REBUILD_CONTROLLERS;
 use planner::observed::ObservedCluster;
@@ -12,15 +13,18 @@ use serde_json::{Value, json};
 
 use crate::confirm::Confirm;
 use crate::exit::ensure_healthy;
+use crate::expected;
 use crate::managed_cluster::{ManagedCluster, condition};
 use crate::output::{self, Format};
 use crate::table::table;
-use crate::target;
+use crate::target::{self, Target};
+
+mod standalone;
 
 /// Shows the controllers and the elected masters, or rebuilds the controllers
 ///
-/// A namespace, a context, or running as `kubectl gantry` selects Kubernetes; otherwise it targets the cluster of
-/// gantry up.
+/// A namespace, a context, or running as `kubectl gantry` selects Kubernetes; otherwise it targets the cluster at
+/// the name server. A rebuild needs Kubernetes or gantry up. gantry failovers lists earlier changes of master.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -53,10 +57,17 @@ const STATE_LOST: &str = "StateLost";
 const REBUILD_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let (managed, mut cluster) = ManagedCluster::find(&arguments.target).await?;
-    if let Some(Command::Rebuild(confirm)) = arguments.command {
-        cluster = rebuild(&managed, &cluster, confirm).await?;
-    }
+    let cluster = match (&arguments.command, target::resolve(&arguments.target, None)?) {
+        (Some(Command::Rebuild(confirm)), _) => {
+            let (managed, cluster) = ManagedCluster::find(&arguments.target).await?;
+            rebuild(&managed, &cluster, *confirm).await?
+        }
+        (_, Target::NameServer { address, .. }) if expected::is_standalone(&address).await => {
+            standalone::observe(&arguments.target.routes_of_cluster().await?).await?
+        }
+        _ => ManagedCluster::find(&arguments.target).await?.1,
+    };
+
     match arguments.output {
         Format::Json => output::json(&as_json(&cluster))?,
         Format::Text => output::lines(&text(&cluster))?,
@@ -85,6 +96,19 @@ pub fn last_failover(last: &LastFailover) -> String {
     format!(
         "Last failover: broker group {group}{from} to {to} at {at} ({cause}); elected after {elected}, {writable}{loss}"
     )
+}
+
+/// Names the broker groups whose epochs show changes of master besides the last failover.
+pub fn earlier_failovers(status: &ClusterStatus) -> Option<String> {
+    let has_more = |group: &&GroupStatus| {
+        let is_shown = status.last_failover.as_ref().is_some_and(|last| last.group == group.index);
+        group.epoch.is_some_and(|epoch| epoch > 1 + i64::from(is_shown))
+    };
+    let groups =
+        Vec::from_iter(status.brokers.group_statuses.iter().filter(has_more).map(|group| &*group.name));
+    let line =
+        format!("Masters changed earlier in {}; gantry failovers lists the changes", groups.join(", "));
+    (!groups.is_empty()).then(|| output::joined([line]))
 }
 
 async fn rebuild(
@@ -165,6 +189,7 @@ fn text(cluster: &ObservedCluster) -> String {
         status.controllers.as_ref().map(members),
         Some(groups.to_string()),
         status.last_failover.as_ref().map(last_failover),
+        earlier_failovers(status),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
 }

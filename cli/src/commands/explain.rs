@@ -16,9 +16,9 @@ use planner::observed::ObservedCluster;
 use crate::exit::{BAD_MANIFEST, DEGRADED, Failure, format_error};
 use crate::kubernetes::{KubeOptions, Kubernetes, cluster_selector, parse_cluster};
 use crate::managed_cluster::ManagedCluster;
-use crate::manifest_file;
 use crate::output::{self, Format};
 use crate::target::{self, Target};
+use crate::{expected, manifest_file};
 
 /// Explains why a cluster is not ready or a manifest is invalid, and how to fix it
 ///
@@ -54,6 +54,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     // Cluster names have no dot and no slash.
     let positional_file = name.as_ref().filter(|name| !target::is_dns_label(name)).map(PathBuf::from);
     let file = file.clone().or(positional_file);
+    if let Some(address) = kube_options.name_server().filter(|_| file.is_none()) {
+        ensure_managed(address).await?;
+    }
+
     let explanation = match &file {
         Some(file) => explain::of_manifest(&manifest::load(&manifest_file::read_or_stdin(file)?)),
         None if kube_options.name_server().is_some() => {
@@ -90,7 +94,11 @@ async fn explain_default() -> anyhow::Result<Explanation> {
     let kube_options = KubeOptions::default();
     if let Target::NameServer { address, .. } = target::resolve(&target::Arguments::default(), None)? {
         let is_configured = address != target::DEFAULT_ADDRESS;
-        let not_local = match ManagedCluster::connect(Target::NameServer { address, cluster: None }).await {
+        let local = async {
+            ensure_managed(&address).await?;
+            ManagedCluster::connect(Target::NameServer { address, cluster: None }).await
+        };
+        let not_local = match local.await {
             Ok((_, cluster)) => return Ok(explain_local(&cluster)),
             Err(error) => error,
         };
@@ -106,6 +114,17 @@ async fn explain_default() -> anyhow::Result<Explanation> {
         }
     }
     explain_in_kubernetes(&kube_options, None).await
+}
+
+/// Fails with the command to run instead if there is no status to explain.
+async fn ensure_managed(address: &str) -> anyhow::Result<()> {
+    let quoted = shlex::try_quote(address)?;
+    anyhow::ensure!(
+        !expected::is_standalone(address).await,
+        "no gantry up of this user runs a cluster at {address}; for standalone servers run gantry status -n {quoted}, \
+         and for Kubernetes gantry explain -n NAMESPACE"
+    );
+    Ok(())
 }
 
 async fn explain_in_kubernetes(

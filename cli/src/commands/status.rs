@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use admin::format;
 use admin::health::{Expected, Problem, Row, Status, assess, observe};
+use admin::managed::{Managed, pod_name};
 use clap::Args;
 use client::Connections;
 use client::routes::Routes;
@@ -24,7 +25,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Shows a cluster's health; exits with status 6 if it is degraded
 ///
-/// Through a name server, it shows every broker, the replication lag, and what is missing. In Kubernetes, it shows the
+/// Through a name server, it shows every broker, its replication lag and disk usage, and what is missing. In Kubernetes, it shows the
 /// conditions, broker groups and pods of the cluster NAME, or lists all clusters in the namespace. A NAME, a namespace,
 /// a context, or running as `kubectl gantry` selects Kubernetes. The archive is shown in Kubernetes and under gantry up.
 #[derive(Args)]
@@ -101,7 +102,8 @@ async fn watch(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow
 }
 
 async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<Report> {
-    let (observed, local_status) = tokio::join!(observe(routes, cluster), expected::local_status(routes));
+    let (observed, local) = tokio::join!(observe(routes, cluster), expected::local_cluster(routes));
+    let local_status = local.as_ref().map(|cluster| &cluster.status);
     let observed = observed?;
     if observed.iter().all(|broker| broker.denied)
         && let Some(why) = observed.iter().find_map(|broker| broker.report.as_ref().err())
@@ -112,12 +114,14 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
     let is_relevant = |expected: &Expected| {
         cluster.is_none() || observed.iter().any(|broker| expected.groups.contains_key(&broker.group))
     };
-    let expected = local_status.as_ref().map(expected::from_status).filter(is_relevant);
-    let archive =
-        local_status.as_ref().filter(|_| expected.is_some()).and_then(|status| status.archive.as_ref());
+    let expected = local_status.map(expected::from_status).filter(is_relevant);
+    let archive = local_status.filter(|_| expected.is_some()).and_then(|status| status.archive.as_ref());
     let mut status = assess(routes, observed, expected).await;
     if archive.is_some_and(|archive| archive.role == ArchiveRole::Standby) {
         status.problems.retain(|problem| *problem != Problem::NoBrokers);
+    }
+    for row in &mut status.rows {
+        row.pod = pod_name(row, local.as_ref().map(Managed::from));
     }
     let brokers = match (format, archive) {
         (Format::Json, _) => archive::json_lines(&status.rows, archive)?.join("\n"),
@@ -126,7 +130,7 @@ async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) 
         (Format::Text, Some(archive)) => format!("{}\n\n{}", broker_table(&status), archive::text(archive)),
     };
     // Name servers do not know proxies and gateways.
-    let frontends = local_status.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
+    let frontends = local_status.into_iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
     let notes = frontends.chain(status.attention.iter().map(|found| format!("gantry: {found}"))).collect();
     Ok(Report { brokers, notes, problems: status.problems.iter().map(Problem::to_string).collect() })
 }
@@ -136,14 +140,18 @@ fn broker_table(status: &Status) -> String {
         ["CLUSTER", "GROUP", "BROKER ID", "ROLE", "ADDRESS", "LOG END", "ACKED", "LAG", "FOR", "IN SYNC"];
     let has_elections = status.rows.iter().any(|row| row.election.is_some());
     let election_header = ["REPLICA", "EPOCH"].into_iter().filter(|_| has_elections);
-    let mut table = table(HEADER.into_iter().chain(election_header), 5);
+    let has_pods = status.rows.iter().any(|row| row.pod.is_some());
+    let header = HEADER.into_iter().chain(election_header).chain(["DISK"]).chain(has_pods.then_some("POD"));
+    let mut table = table(header, 5);
     table.align_left_from(HEADER.len() - 1);
     for row in &status.rows {
         let election = [row.replica.map(u64::from), row.election.as_ref().map(|known| known.epoch)];
         let election =
             election.map(|number| number.map_or_else(|| "-".to_owned(), |number| number.to_string()));
         let election = election.into_iter().filter(|_| has_elections);
-        table.add_row(cells(row).into_iter().chain(election).collect::<Vec<_>>());
+        let disk = row.disk_used_percent.map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"));
+        let pod = has_pods.then(|| row.pod.clone().unwrap_or_else(|| "-".to_owned()));
+        table.add_row(cells(row).into_iter().chain(election).chain([disk]).chain(pod));
     }
     table.to_string()
 }

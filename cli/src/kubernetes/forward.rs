@@ -105,8 +105,8 @@ impl Tunnel for Forward {
 
 impl Forward {
     async fn find(&self, addr: &str) -> anyhow::Result<Port> {
-        if self.name_servers.iter().any(|known| known == addr) {
-            return name_server(addr);
+        if self.name_servers.iter().any(|known| known == addr) || is_controller(&self.cluster, addr) {
+            return named_port(addr);
         }
         let known = || self.brokers.lock().unwrap_or_else(PoisonError::into_inner).get(addr).cloned();
         if let Some(port) = known() {
@@ -124,7 +124,7 @@ impl Forward {
         let mut failed = anyhow::anyhow!("there is no name server");
         for addr in &self.name_servers {
             let request = async {
-                let local_address = self.forward(&name_server(addr)?).await?;
+                let local_address = self.forward(&named_port(addr)?).await?;
                 let client = Client::connect(&local_address, self.options.clone()).await?;
                 anyhow::Ok(namesrv::cluster_info(&client).await?)
             };
@@ -162,8 +162,15 @@ impl Forward {
     }
 }
 
-/// Returns the pod port of a name server. Its address begins with the name of its pod; its port is the pod's.
-fn name_server(addr: &str) -> anyhow::Result<Port> {
+/// Returns whether an address is that of one of the cluster's controller pods.
+fn is_controller(cluster: &str, addr: &str) -> bool {
+    let names = Names { cluster: cluster.to_owned(), namespace: String::new(), domain: String::new() };
+    let pod = addr.split_once('.').and_then(|(pod, _)| pod.rsplit_once('-'));
+    pod.is_some_and(|(set, ordinal)| set == names.controllers() && ordinal.parse::<u32>().is_ok())
+}
+
+/// Returns the pod port of a name server or controller. Its address begins with the name of its pod; its port is the pod's.
+fn named_port(addr: &str) -> anyhow::Result<Port> {
     let (host, port) = addr.rsplit_once(':').with_context(|| format!("{addr} has no port"))?;
     let pod = host.split('.').next().unwrap_or(host).to_owned();
     Ok(Port { pod, number: port.parse().with_context(|| format!("{addr} has no port"))? })
@@ -221,9 +228,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_the_controllers_of_the_cluster_are_forwarded() {
+        let addresses =
+            ["mq-controller-2.mq-controller-hl.ns.svc:9878", "other-controller-0.x:9878", "10.0.0.1:9878"];
+        assert_eq!(addresses.map(|addr| is_controller("mq", addr)), [true, false, false]);
+        assert_eq!(named_port(addresses[0]).unwrap(), Port { pod: "mq-controller-2".into(), number: 9878 });
+    }
+
+    #[test]
     fn advertised_addresses_map_to_pods() {
         let port = |pod: &str, number| Port { pod: pod.to_owned(), number };
-        assert_eq!(name_server("mq-namesrv-0.messaging.svc:9876").unwrap(), port("mq-namesrv-0", 9876));
+        assert_eq!(named_port("mq-namesrv-0.messaging.svc:9876").unwrap(), port("mq-namesrv-0", 9876));
         let groups = json!([{ "index": 3, "name": "mq-broker-3", "members": [
             { "ordinal": 0, "pod": "mq-broker-3-0" }, { "ordinal": 1, "pod": "mq-broker-3-1" },
         ] }]);

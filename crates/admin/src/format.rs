@@ -24,6 +24,26 @@ pub fn bytes(bytes: i64) -> String {
     format!("{amount:.1} {}", units[unit])
 }
 
+/// Formats a change of a size, with its sign.
+pub fn signed_bytes(change: i64) -> String {
+    match change {
+        0 => bytes(0),
+        1.. => format!("+{}", bytes(change)),
+        _ => format!("-{}", bytes(change.saturating_abs())),
+    }
+}
+
+/// Formats a duration given in ms in a single unit, rounded down.
+pub fn rough_time(ms: i64) -> String {
+    let seconds = ms.max(0) / 1_000;
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        7_200..172_800 => format!("{} h", seconds / 3_600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
 /// Formats a duration given in ms, with at most two units.
 pub fn time(ms: i64) -> String {
     let seconds = ms / 1_000;

@@ -125,6 +125,8 @@ pub struct Row {
     /// The replica's number, which a failover does not change: the last number in the name of its pod, and the argument
     /// of `gantry switchover --to`.
     pub replica: Option<u32>,
+    /// The name of its pod or process.
+    pub pod: Option<String>,
     pub role: &'static str,
     pub address: String,
     pub reachable: bool,
@@ -333,6 +335,7 @@ fn row(broker: &Observed, members: usize) -> Row {
         cluster: broker.cluster.clone(),
         group: broker.group.clone(),
         id: broker.id,
+        pod: report.and_then(|report| report.stats.get("podName").cloned()),
         role: if broker.id == MASTER_ID { "master" } else { "slave" },
         address: broker.address.clone(),
         reachable: broker.report.is_ok() || broker.denied,
@@ -544,6 +547,7 @@ mod tests {
             broker("a", 0, "h:1", master(1_000, vec![ha_connection("h:50000", 990, 10)])),
         ]);
         let row = Row {
+            pod: None,
             cluster: "C".to_owned(),
             group: "a".to_owned(),
             id: 0,

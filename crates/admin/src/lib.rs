@@ -5,6 +5,8 @@
 //! | [`broker_groups`], [`parallel`] | the broker groups of a cluster; concurrent requests |
 //! | [`health`] | broker health checks |
 //! | [`queue_reader`] | reading a range of a queue |
+//! | [`disks`], [`failovers`] | disk usage and its forecast; past changes of master |
+//! | [`managed`] | names from the status of the operator or `gantry up` |
 //! | [`topics`], [`system_topics`] | topics; detection of system topics |
 //! | [`groups`] | consumer groups: members, lag, offset reset |
 //! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
@@ -19,11 +21,14 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod broker_groups;
+pub mod disks;
 mod error;
+pub mod failovers;
 pub mod format;
 pub mod groups;
 pub mod guards;
 pub mod health;
+pub mod managed;
 pub mod mqtt;
 pub mod origin;
 pub mod owners;

@@ -64,9 +64,18 @@ pub async fn state(
     connections: &Connections,
     list: &str,
 ) -> Result<BTreeMap<String, ReplicasInfo>, StateError> {
+    state_within(connections, list, TIMEOUT).await
+}
+
+/// Like [`state`], for a caller that has nothing else to show and can wait longer.
+pub async fn state_within(
+    connections: &Connections,
+    list: &str,
+    limit: Duration,
+) -> Result<BTreeMap<String, ReplicasInfo>, StateError> {
     let mut tasks = JoinSet::new();
     for address in addresses(list) {
-        tasks.spawn(timeout(TIMEOUT, all_groups(connections.clone(), address.to_owned())));
+        tasks.spawn(timeout(limit, all_groups(connections.clone(), address.to_owned(), limit)));
     }
     let mut failure = StateError::NoLeader;
     // Followers reject the request.
@@ -80,9 +89,13 @@ pub async fn state(
     Err(failure)
 }
 
-async fn all_groups(connections: Connections, address: String) -> Result<BrokerReplicasInfo, RequestError> {
+async fn all_groups(
+    connections: Connections,
+    address: String,
+    timeout: Duration,
+) -> Result<BrokerReplicasInfo, RequestError> {
     let client = connections.to(&address).await?;
-    let call = Call { client: &client, code: RequestCode::CONTROLLER_GET_SYNC_STATE_DATA, timeout: TIMEOUT };
+    let call = Call { client: &client, code: RequestCode::CONTROLLER_GET_SYNC_STATE_DATA, timeout };
     let response = call.send_checked(&NoFields, b"[]").await?;
     BrokerReplicasInfo::decode(&response.body).map_err(|error| call.unreadable(error))
 }

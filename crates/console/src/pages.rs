@@ -8,6 +8,7 @@ pub mod brokers;
 pub mod change;
 mod components;
 pub mod dead_letters;
+pub mod disks;
 mod group_settings;
 pub mod groups;
 pub mod login;

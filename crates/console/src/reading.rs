@@ -23,6 +23,7 @@ pub mod brokers;
 pub mod browse;
 mod cache;
 mod components;
+mod disks;
 mod export_sources;
 pub mod groups;
 pub mod messages;

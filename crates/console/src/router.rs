@@ -104,6 +104,8 @@ async fn page(ctx: &RequestContext, path: &[&str]) -> Result<Page> {
         ["mqtt", "retained"] => pages::mqtt::retained_message(ctx).await,
         ["brokers"] => Ok(pages::brokers::list(ctx).await),
         ["brokers", group, id] => pages::brokers::show(ctx, group, id).await,
+        ["disks"] => pages::disks::list(ctx).await,
+        ["disks", "topics"] => pages::disks::topics(ctx).await,
         ["archive"] => pages::archive::show(ctx).await,
         ["access"] => pages::access::show(ctx).await,
         ["changes", token] => pages::change::show(ctx, token),

@@ -1,25 +1,14 @@
-//! Combines what servers report with the status from the operator or `gantry up`: the names of replicas, the components
-//! besides brokers, and past failovers. Does no I/O.
+//! Combines what servers report with the status from the operator or `gantry up`: missing replicas, and the
+//! components besides brokers. Does no I/O.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use admin::health::Row;
+use admin::managed::{Managed, Replica};
 use client::controllers::Role;
-use manifest::cluster::status::{GroupStatus, LastFailover};
+use manifest::cluster::status::GroupStatus;
 use manifest::cluster::{ClusterStatus, Stateless};
-use manifest::units::parse_duration;
-use planner::Timestamp;
-use planner::names::Names;
-use protocol::bodies::replicas_info::ReplicasInfo;
 use serde::Serialize;
-
-/// A cluster as the operator or `gantry up` reports it.
-#[derive(Clone, Copy)]
-pub struct Managed<'a> {
-    pub name: &'a str,
-    pub status: &'a ClusterStatus,
-}
 
 /// The results of querying each name server and controller.
 #[derive(Default)]
@@ -52,53 +41,6 @@ pub enum Kind {
     Controller,
     Proxy,
     Gateway,
-}
-
-/// One replica of a broker group.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct Replica {
-    pub group: String,
-    /// The number that `gantry switchover --to` takes.
-    pub replica: u32,
-    /// The name of its pod or process.
-    pub name: Option<String>,
-}
-
-/// A change of master.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct Failover {
-    pub group: String,
-    pub epoch: u64,
-    /// When the former master was lost.
-    pub time_ms: i64,
-    pub from: Option<Replica>,
-    pub to: Replica,
-    /// One word, as in `gantry controllers`.
-    pub cause: String,
-    pub possible_loss: bool,
-    pub elected_after_ms: i64,
-    /// `None` if the new master has not accepted messages.
-    pub writable_after_ms: Option<i64>,
-}
-
-impl<'a> Managed<'a> {
-    fn groups(self) -> impl Iterator<Item = &'a GroupStatus> {
-        self.status.brokers.group_statuses.iter()
-    }
-
-    fn names(self) -> Names {
-        Names { cluster: self.name.to_owned(), namespace: String::new(), domain: String::new() }
-    }
-}
-
-impl Replica {
-    pub fn find(managed: Option<Managed>, group: &str, replica: u32) -> Replica {
-        let name = managed.and_then(|managed| {
-            let index = managed.groups().find(|known| known.name == group)?.index;
-            Some(managed.names().broker(index.unsigned_abs(), replica))
-        });
-        Replica { group: group.to_owned(), replica, name }
-    }
 }
 
 /// Returns the replicas that should exist and that no name server lists.
@@ -205,56 +147,6 @@ fn probed_server(kind: Kind, name: Option<String>, address: &String, responded: 
     Component { unreachable: !responded, ..server(kind, name, Some(address), responded) }
 }
 
-/// Returns the failovers that the controllers have kept and those in the status, the newest first. The status is the
-/// only source if the controllers cannot be read or have lost their state.
-pub fn failovers(groups: &BTreeMap<String, ReplicasInfo>, managed: Option<Managed>) -> Vec<Failover> {
-    let mut all = Vec::new();
-    for (group, info) in groups {
-        all.extend(info.failovers.iter().map(|failover| {
-            let after = |ms: u64| ms.saturating_sub(failover.missed_ms).cast_signed();
-            Failover {
-                group: group.clone(),
-                epoch: failover.epoch,
-                time_ms: failover.missed_ms.cast_signed(),
-                from: failover.from.map(|replica| Replica::find(managed, group, replica)),
-                to: Replica::find(managed, group, failover.to),
-                cause: failover.cause.clone(),
-                possible_loss: failover.possible_loss,
-                elected_after_ms: after(failover.elected_ms),
-                writable_after_ms: failover.writable_ms.map(after),
-            }
-        }));
-    }
-    if let Some(managed) = managed {
-        let reported = [&managed.status.last_failover, &managed.status.lossy_failover];
-        for failover in reported.into_iter().flatten().filter_map(|last| from_status(managed, last)) {
-            if !all.iter().any(|known| (&known.group, known.epoch) == (&failover.group, failover.epoch)) {
-                all.push(failover);
-            }
-        }
-    }
-    all.sort_by_key(|failover| Reverse((failover.time_ms, failover.epoch)));
-    all
-}
-
-fn from_status(managed: Managed, last: &LastFailover) -> Option<Failover> {
-    let group = &managed.groups().find(|group| group.index == last.group)?.name;
-    let replica =
-        |pod: &str| Some(Replica::find(Some(managed), group, pod.rsplit('-').next()?.parse().ok()?));
-    let ms = |text: &str| i64::try_from(parse_duration(text).filter(|_| !text.is_empty())?.as_millis()).ok();
-    Some(Failover {
-        group: group.clone(),
-        epoch: last.epoch.unsigned_abs(),
-        time_ms: last.at.parse::<Timestamp>().ok()?.as_millisecond(),
-        from: replica(&last.from),
-        to: replica(&last.to)?,
-        cause: last.cause.clone(),
-        possible_loss: last.possible_loss,
-        elected_after_ms: ms(&last.elected)?,
-        writable_after_ms: ms(&last.writable),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -269,10 +161,6 @@ mod tests {
             "controllers": { "members": [{ "pod": "mq-controller-0", "role": "leader", "ready": true }] },
             "proxy": { "replicas": 2, "ready": 0 },
             "brokers": { "groupStatuses": [{ "index": 3, "name": "east", "members": [{ "ordinal": 0 }, { "ordinal": 1 }] }] },
-            "lastFailover": {
-                "group": 3, "from": "mq-broker-3-0", "to": "mq-broker-3-1", "epoch": 5, "cause": "MasterSilent",
-                "at": "1970-01-01T00:00:09Z", "elected": "3s200ms", "writable": "",
-            },
         });
         serde_json::from_value(status).unwrap()
     }
@@ -306,29 +194,6 @@ mod tests {
                 ["controller", null, "c-0:9878", 0, 1, null, true]
             ])
         );
-    }
-
-    #[test]
-    fn the_last_failover_of_the_status_is_listed_once() {
-        let status = status();
-        let listed = |kept: Value| {
-            let groups = serde_json::from_value(json!({ "east": { "failovers": kept } })).unwrap();
-            let fields = [
-                "/epoch",
-                "/time_ms",
-                "/from/name",
-                "/to/replica",
-                "/elected_after_ms",
-                "/writable_after_ms",
-            ];
-            each(failovers(&groups, Some(Managed { name: "mq", status: &status })), &fields)
-        };
-        let earlier =
-            json!({ "epoch": 4, "to": 0, "missedMs": 1_000, "electedMs": 1_050, "writableMs": 1_200 });
-        let last = json!({ "epoch": 5, "from": 0, "to": 1, "missedMs": 9_000, "electedMs": 12_200 });
-        let expected = json!([[5, 9_000, "mq-broker-3-0", 1, 3_200, null], [4, 1_000, null, 0, 50, 200]]);
-        assert_eq!(listed(json!([earlier])), expected);
-        assert_eq!(listed(json!([earlier, last])), expected);
     }
 
     #[test]

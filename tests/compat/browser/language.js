@@ -11,7 +11,7 @@ const TERMS = /\b(Gantry|gantry|gRPC|MQTT|QoS|AMQP|Remoting|Apache|RocketMQ|Kube
 // Names in the cluster, and message IDs.
 const DATA = /(%[A-Z]+%)?\b(orders|imported|notes|billing|shipping|fraud-check|checkout|paid|Pub|Sub|Mqtt:dev\/\{user|gantry-inner|RMQ_SYS_TRACE_TOPIC|missing|(order|shop|note)[-\w]*|[\dA-F]{32})\b/g;
 // Every kind of page. The crawl must reach each of them.
-const KINDS = ['/', '/topics', '/topics/*', '/messages', '/messages/*', '/groups', '/groups/*', '/dead-letters', '/dead-letters/*', '/brokers', '/brokers/*', '/pending', '/mqtt', '/mqtt/*', '/archive', '/access'];
+const KINDS = ['/', '/topics', '/topics/*', '/messages', '/messages/*', '/groups', '/groups/*', '/dead-letters', '/dead-letters/*', '/brokers', '/brokers/*', '/disks', '/disks/*', '/pending', '/mqtt', '/mqtt/*', '/archive', '/access'];
 // Values for the required fields of forms, by name.
 const INPUT = { topic: 'note-new', group: 'note-new', from: 'fraud-check', body: '1', user: 'note-user', password: 'note-password', resource: 'note-*' };
 

@@ -219,8 +219,8 @@ async function failovers(api, viewer, events) {
       assert(earlier.time_ms <= before && before <= last.time_ms && last.writable_after_ms >= last.elected_after_ms);
     });
     await becomes(async () => (await api.get('/brokers')).healthy, true);
-    await shows(viewer, '/brokers', { english: /exited or restarted.*Planned switchover/, chinese: /主节点退出或重启.*计划内切换/, picture: 'failovers' });
-    await shows(viewer, '/', { english: /The master of shop-broker-0 changed/, chinese: /shop-broker-0 发生了主从切换/, picture: 'failover-overview' });
+    await shows(viewer, '/brokers', { english: /exited or restarted.*Planned switchover/, chinese: /主节点退出或重启.*计划内主从切换/, picture: 'failovers' });
+    await shows(viewer, '/', { english: /The master of shop-broker-0 changed/, chinese: /shop-broker-0 的主节点已变更/, picture: 'failover-overview' });
   });
 }
 

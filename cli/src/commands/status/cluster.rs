@@ -160,6 +160,9 @@ fn details(cluster: &ObservedCluster, now: Timestamp) -> String {
     if let Some(last) = &status.last_failover {
         let _ = writeln!(out, "\n{}", controllers::last_failover(last));
     }
+    if let Some(earlier) = controllers::earlier_failovers(status) {
+        let _ = writeln!(out, "\n{earlier}");
+    }
     for group in &status.brokers.group_statuses {
         drain(&mut out, group, now);
     }

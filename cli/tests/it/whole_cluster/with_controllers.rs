@@ -63,6 +63,73 @@ fn masters_change_by_switchover_and_failover_and_lost_controllers_are_rebuilt() 
 }
 
 #[test]
+fn switchover_hides_no_earlier_failover_with_or_without_gantry_up() {
+    let text = manifest("controllers: { replicas: 1 },", 2, "Controller");
+    let place = ClusterDir::new(
+        &text.replace("groups: 1", "groups: 2").replace("Servers: { replicas: 1", "Servers: { replicas: 2"),
+    );
+    let (up, events) = start(&place);
+    eventually(&place, "status");
+    let before = json(&place, "controllers")["groups"][1].take();
+    kill_process(pid_of(&events, before["master"].as_str().unwrap()), Signal::KILL).unwrap();
+    until("a failover", || {
+        (json(&place, "controllers")["groups"][1]["epoch"] != before["epoch"]).then_some(())
+    });
+    let switched = json(&place, "switchover 0");
+
+    let history = json(&place, "failovers --since 1d");
+    let all = history["failovers"].as_array().unwrap();
+    let switchover =
+        all.iter().position(|it| it["to"]["name"] == switched["to"] && it["cause"] == "Switchover");
+    let crash = all.iter().rposition(|it| it["from"]["name"] == before["master"]);
+    assert!(switchover.unwrap() < crash.unwrap() && history["complete"] == true, "{history}");
+    assert_eq!(eventually(&place, "failovers --since 9000-01-01"), "no master has changed\n");
+    assert!(eventually(&place, "controllers").contains("dev-broker-1; gantry failovers lists"));
+
+    // `gantry up` is found by its first name server, so through the second one the servers are standalone.
+    let second = format!("127.0.0.1:{}", 9877 + place.offset);
+    for (command, code, expected) in [
+        ("failovers", 0, "dev-broker-1  replica "),
+        ("controllers", 0, "leader  yes"),
+        ("controllers", 0, " 0,1\n"),
+        ("explain", 1, "for standalone servers run gantry status -n "),
+    ] {
+        until("the command to give the expected result", || {
+            let output = gantry().args([command, "-n", &second]).output().unwrap();
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            (output.status.code() == Some(code) && text.contains(expected)).then_some(()).ok_or(text)
+        });
+    }
+    stop(up);
+}
+
+#[test]
+fn filling_disk_is_forecast_and_its_largest_topic_is_named() {
+    let small = "type: EmptyDir, size: 64Mi, whenFull: RejectSends";
+    let text =
+        manifest("", 2, "Sync").replace("size: 1Gi", small).replace("64MiB", "1MiB, maxMessageSize: 128KiB");
+    let place = ClusterDir::new(&text);
+    let (up, _) = start(&place);
+    for (topic, count, bytes) in [("clicks", 50, 10), ("images", 30, 100_000)] {
+        eventually(&place, &format!("topic create {topic}"));
+        eventually(&place, &format!("produce {topic} --count {count} --body {}", "x".repeat(bytes)));
+    }
+
+    let status = eventually(&place, "status");
+    assert!(status.contains("DISK  POD") && status.trim_end().ends_with(" dev-broker-0-1"), "{status}");
+    let first = |line| eventually(&place, line).lines().next().unwrap().parse::<Value>().unwrap();
+    let largest = first("disks --topics -o json");
+    assert_eq!(largest["topic"], "images");
+    assert_eq!(largest["bytes"].as_u64().unwrap() / largest["messages"].as_u64().unwrap() / 1_000, 100);
+
+    let disk = until("a forecast", || Some(first("disks -o json")).filter(|disk| disk["notes"] == json!([])));
+    let found = json!([disk["pod"], disk["early_deletion"]["state"], disk["rejection"]["state"]]);
+    assert_eq!(found, json!(["dev-broker-0-0", "disabled", "expected"]), "{disk}");
+    assert!(disk["growth_bytes_per_hour"].as_i64() > Some(3_000_000) && disk["oldest_ms"].is_i64(), "{disk}");
+    stop(up);
+}
+
+#[test]
 fn out_of_sync_member_becomes_master_only_when_confirmed() {
     let place = place("controllers: { replicas: 1, failover: { unclean: Manual } },", 2, "Controller");
     let (up, events) = start(&place);

@@ -1,7 +1,8 @@
 //! The page of all brokers and other components, and the page of one broker with its producers and settings.
 
-use admin::format;
 use admin::health::Row;
+use admin::managed::{Managed, Replica, pod_name};
+use admin::{failovers, format};
 use maud::{Markup, html};
 use protocol::bodies::route::MASTER_ID;
 use serde::Serialize;
@@ -14,7 +15,7 @@ use crate::kubernetes::Resource;
 use crate::problem::{Problem, Result};
 use crate::reading::brokers::{Health, Properties, rate_in, rate_out};
 use crate::text::{Text, t};
-use crate::topology::{self, Component, Kind, Managed, Replica};
+use crate::topology::{self, Component, Kind};
 use crate::url;
 use crate::view::{Tone, badge, card, disk, elapsed, notice, or_unknown, paging, pairs, rate, table, tiles};
 
@@ -45,7 +46,8 @@ pub async fn list(ctx: &RequestContext) -> Page {
     };
     let components = (probes.is_some() || managed.is_some())
         .then(|| topology::components(&probes.unwrap_or_default(), managed));
-    let failovers = topology::failovers(&elections.clone().unwrap_or_default(), managed);
+    let gaps = elections.as_deref().map(failovers::gaps);
+    let failovers = failovers::list(&elections.clone().unwrap_or_default(), managed);
     let failovers = (elections.is_some() || !failovers.is_empty()).then_some(failovers);
     let if_empty = why_no_failovers(rows.unwrap_or_default(), components.as_deref().unwrap_or_default());
     let table = health
@@ -55,13 +57,14 @@ pub async fn list(ctx: &RequestContext) -> Page {
     let html = html! {
         (banner)
         (card(t!("Replicas", "副本"), or_unknown(table)))
-        (failover_card(failovers.as_deref(), if_empty))
+        (failover_card(failovers.as_deref(), gaps.as_deref().unwrap_or_default(), if_empty))
         .stack { @if let Some(components) = &components { (component_card(components, managed.is_some())) } }
         @if let Some(resource) = &resource { (resource::cards(ctx, resource)) }
     };
     let json = json!({
         "healthy": healthy, "brokers": brokers, "unregistered": unregistered, "components": components,
         "components_complete": managed.is_some(), "failovers": failovers, "kubernetes": resource,
+        "failover_gaps": gaps,
     });
     Page::live(t!("Brokers", "Broker 节点"), json, html)
 }
@@ -125,7 +128,7 @@ pub fn managed<'a>(health: Option<&'a Health>, resource: Option<&'a Resource>) -
 
 impl<'a> Broker<'a> {
     pub fn new(row: &'a Row, managed: Option<Managed>) -> Broker<'a> {
-        Broker { row, name: row.replica.and_then(|replica| Replica::find(managed, &row.group, replica).name) }
+        Broker { row, name: pod_name(row, managed) }
     }
 
     pub fn link(&self) -> Markup {
@@ -186,15 +189,15 @@ fn why_no_failovers(rows: &[Row], components: &[Component]) -> Text {
     if !components.iter().any(|component| component.kind == Kind::Controller) {
         t!(
             "This cluster has no controllers, so it records no failovers.",
-            "该集群没有 Controller，因此没有主从切换记录。"
+            "该集群没有 Controller，因此没有故障切换记录。"
         )
     } else if rows.iter().all(|row| row.election.is_none()) && components.iter().all(|it| it.name.is_none()) {
         t!(
             "Apache RocketMQ's controllers keep no failover history.",
-            "Apache RocketMQ 的 Controller 不保存主从切换记录。"
+            "Apache RocketMQ 的 Controller 不保存故障切换记录。"
         )
     } else {
-        t!("No failover has been recorded.", "尚未发生主从切换。")
+        t!("No failover has been recorded.", "尚未发生故障切换。")
     }
 }
 

@@ -1,11 +1,13 @@
 //! Page sections for the servers besides brokers, and for failovers.
 
+use admin::failovers::{Failover, Gap};
 use admin::format;
+use admin::managed::Replica;
 use client::now_ms;
 use maud::{Markup, html};
 
 use crate::text::{Text, t};
-use crate::topology::{Component, Failover, Kind, Replica};
+use crate::topology::{Component, Kind};
 use crate::view::{Tone, ago, badge, card, or_unknown, table, time};
 
 /// Failovers that the table lists. JSON has all.
@@ -34,7 +36,7 @@ pub fn component_card(components: &[Component], is_complete: bool) -> Markup {
 }
 
 /// Renders the failovers, or `if_empty` if there are none. `None` means that they are unknown.
-pub fn failover_card(failovers: Option<&[Failover]>, if_empty: Text) -> Markup {
+pub fn failover_card(failovers: Option<&[Failover]>, gaps: &[Gap], if_empty: Text) -> Markup {
     let columns = [
         t!("Time", "时间"),
         t!("Former master", "原主节点"),
@@ -59,8 +61,16 @@ pub fn failover_card(failovers: Option<&[Failover]>, if_empty: Text) -> Markup {
         } } }
     };
     card(
-        t!("Failovers", "主从切换记录"),
-        or_unknown(failovers.map(|all| table(&columns, if_empty, rows(all)))),
+        t!("Failovers", "故障切换记录"),
+        html! {
+            (or_unknown(failovers.map(|all| table(&columns, if_empty, rows(all)))))
+            @if failovers.is_some_and(|all| all.len() > MAX_FAILOVER_ROWS) { p.more.muted {
+                (t!("Only the newest are shown. To list all, run", "仅显示最近的记录。如需查看全部，请运行")) " " code { "gantry failovers" }
+            } }
+            @for gap in gaps { @if let Gap::NotKept { group, .. } = gap { p.more.muted {
+                (t!("The controllers have no earlier history of {group}.", "Controller 未保留 {group} 更早的切换记录。"))
+            } } }
+        },
     )
 }
 
@@ -72,7 +82,7 @@ pub fn recent(failovers: &[Failover]) -> Option<&Failover> {
 pub fn failover_notice(failover: &Failover) -> Markup {
     let (group, to, cause) = (&failover.group, name(&failover.to), cause(&failover.cause));
     html! { .notice.plain {
-        strong { (t!("The master of {group} changed", "{group} 发生了主从切换")) " " (t!("(", "（")) (ago(Some(failover.time_ms))) (t!(")", "）")) }
+        strong { (t!("The master of {group} changed", "{group} 的主节点已变更")) " " (t!("(", "（")) (ago(Some(failover.time_ms))) (t!(")", "）")) }
         p { (t!("{cause}. The new master is {to}.", "{cause}。新的主节点是 {to}。")) " " a href="/brokers" { (t!("All failovers", "全部切换记录")) } }
     } }
 }
@@ -134,7 +144,7 @@ fn cause(cause: &str) -> Text {
             "主节点正在停止，或其磁盘已满、出现故障"
         ),
         "MasterIsolated" => t!("The master could not reach enough slaves", "主节点无法连接足够的从节点"),
-        "Switchover" => t!("Planned switchover", "计划内切换"),
+        "Switchover" => t!("Planned switchover", "计划内主从切换"),
         "Unclean" => t!("Unclean election by an administrator", "管理员强制选举了未同步的副本"),
         "Rebuilt" => t!("The controllers were rebuilt", "Controller 已重建"),
         other => Text::verbatim(other),

@@ -17,7 +17,6 @@ use crate::reading::brokers::Health;
 use crate::reading::groups::GroupSummary;
 use crate::reading::topics::TopicSize;
 use crate::text::{Text, t};
-use crate::topology;
 use crate::view::chart::chart;
 use crate::view::{Tone, ago, card, count, disk, link, notice, or_unknown, pluralize, rate, table, tiles};
 
@@ -36,7 +35,7 @@ pub async fn show(ctx: &RequestContext) -> Page {
         Some(health) => reader.elections(health).await.unwrap_or_default(),
         None => Default::default(),
     };
-    let failovers = topology::failovers(&elections, managed);
+    let failovers = admin::failovers::list(&elections, managed);
     let failover = components::recent(&failovers);
     let (status, groups) = (health.as_ref().map(|health| &health.status), groups.as_deref());
     groups.inspect(|list| ctx.record_warnings(&list.warnings));

@@ -67,11 +67,11 @@ fn explain(error: StateError) -> Problem {
     match error {
         StateError::Denied => Problem::forbidden(t!(
             "only a super user may read the failover history from the controllers",
-            "只有超级用户才能从 Controller 读取主从切换记录"
+            "只有超级用户才能从 Controller 读取故障切换记录"
         )),
         StateError::NoLeader => Problem::upstream(t!(
             "the failover history cannot be read: the controllers have no leader, or the console cannot reach it",
-            "无法读取主从切换记录：Controller 没有 Leader，或控制台无法连接到它"
+            "无法读取故障切换记录：Controller 没有 Leader，或控制台无法连接到它"
         )),
     }
 }

@@ -21,6 +21,7 @@ fn sections() -> Vec<(&'static str, Text, &'static str)> {
         ("pending", t!("Pending", "待投递消息"), "M10 3a7 7 0 1 0 0 14 7 7 0 0 0 0-14zM10 6v4l3 2"),
         ("mqtt", Text::verbatim("MQTT"), "M4 15v1h1M4 10a6 6 0 0 1 6 6M4 4a12 12 0 0 1 12 12"),
         ("brokers", t!("Brokers", "Broker 节点"), "M3 3h14v6H3zM3 11h14v6H3zM6 6h1M6 14h1"),
+        ("disks", t!("Disks", "磁盘"), "M3 11l2-7h10l2 7v5H3zM3 11h14M13 13.5h1"),
         ("archive", t!("Archive", "归档"), "M3 10a7 7 0 1 0 2-5L3 7M3 3v4h4M10 7v3l2 2"),
         ("access", t!("Access control", "访问控制"), "M4 9h12v8H4zM7 9V6a3 3 0 0 1 6 0v3"),
     ]
