@@ -51,6 +51,7 @@ use crate::tables::inquiries::Inquiries;
 use crate::tables::locks::QueueLocks;
 use crate::tables::persist::LoadError;
 use crate::tables::requesters::Requesters;
+use crate::tables::stalls::Stalls;
 use crate::tables::users::Users;
 use crate::timer::Timers;
 use crate::transactions::TransactionContext;
@@ -105,6 +106,8 @@ pub struct Broker {
     pub locks: QueueLocks,
     /// Groups that read a FIFO topic out of order.
     pub unordered: UnorderedReaders,
+    /// Queues in which connected groups stand still.
+    pub stalls: Stalls,
     /// Cache of queues that have passed the send checks.
     pub writable_queues: WritableQueues,
     /// Queues that are paused while their keys move.
@@ -194,6 +197,7 @@ impl Broker {
             clients: Clients::new(memory.clone()),
             connections: Arc::default(),
             locks: QueueLocks::default(),
+            stalls: Stalls::default(),
             unordered: UnorderedReaders::default(),
             writable_queues: WritableQueues::default(),
             fence: Fence::default(),

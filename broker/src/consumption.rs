@@ -5,9 +5,12 @@
 //! - [`retries`]: moves retries to the retry topic that the group's consumers read
 //! - [`deleted_unread`]: counts what retention deletes before a group has consumed it; [`scan`]: does so for all groups
 //! - [`skipped`]: counts what an administrator makes a group skip
+//! - [`read_history`]: records filters and gaps, for the history of a message; [`backlog`]: finds stalled queues
 
+pub mod backlog;
 pub mod deleted_unread;
 pub mod exchange;
+pub mod read_history;
 pub mod retries;
 pub mod scan;
 pub mod skipped;

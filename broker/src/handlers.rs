@@ -8,7 +8,7 @@ pub mod lock_queues;
 pub mod pull_message;
 pub mod queue_offset;
 pub mod recall_message;
-pub mod resend_dead_letter;
+pub mod resend;
 pub mod resolved_transactions;
 pub mod send_back;
 pub mod send_message;

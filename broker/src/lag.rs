@@ -88,12 +88,38 @@ pub fn progress(catalog: &Catalog, pop: &Pop, group: &str, topic: &str, queues: 
     (0..queues).map(in_queue).collect()
 }
 
-/// Returns the store time of the oldest of the messages at these queue offsets, in ms since the Unix epoch. It reads
-/// only one record, because the log is in order of time. Blocks on disk I/O.
+/// Returns the queue and offset of the message at `offset` in each queue, where there is one.
+pub fn next_messages(
+    queues: &[Progress],
+    offset: fn(&Progress) -> u64,
+) -> impl Iterator<Item = (&Arc<Queue>, u64)> + Clone {
+    queues.iter().filter_map(move |at| {
+        Some((at.queue.as_ref()?, offset(at).max(at.min))).filter(|(_, offset)| *offset < at.max)
+    })
+}
+
+/// Returns the store time of the oldest of these messages, in ms since the Unix epoch, or `None` if it cannot be read
+/// now. It reads only one record from disk, because the log is in order of time. Blocks on disk I/O.
+pub fn oldest_store_time<'a>(
+    catalog: &Catalog,
+    messages: impl Iterator<Item = (&'a Arc<Queue>, u64)> + Clone,
+) -> Option<i64> {
+    // All are requested, so that what the archive's cache lacks is downloaded for the next call.
+    let archived =
+        Vec::from_iter(messages.clone().map(|(queue, offset)| cold::store_time(catalog, queue, offset)));
+    let archived: Vec<_> = archived.into_iter().collect::<Result<_, _>>().ok()?;
+
+    // The store reports damage and read errors itself.
+    let on_disk =
+        || oldest_on_disk(&catalog.store, messages.map(|(queue, offset)| (&**queue, offset))).ok()?;
+    archived.into_iter().flatten().min().or_else(on_disk)
+}
+
+/// Like [`oldest_store_time`], without the archive.
 ///
 /// # Errors
 /// An index or the record cannot be read.
-pub fn oldest_store_time<'a>(
+pub fn oldest_on_disk<'a>(
     store: &Store,
     messages: impl Iterator<Item = (&'a Queue, u64)>,
 ) -> io::Result<Option<i64>> {

@@ -132,6 +132,41 @@ impl Pop {
         self.state(catalog).map(|state| state.positions(catalog, topic, group)).unwrap_or_default()
     }
 
+    /// Returns the message at a queue offset, if the group has popped it and is not done with it.
+    pub fn in_flight_at(
+        &self,
+        catalog: &Catalog,
+        group: &str,
+        queue: &store::Queue,
+        offset: u64,
+    ) -> Option<queue_state::InFlight> {
+        let subscription = self.loaded()?.get(&queue.topic, group)?;
+        subscription.reconciled(catalog).slots.get(&queue.id)?.queue_state.in_flight_at(offset)
+    }
+
+    /// Counts all messages of a queue below `offset` as done, and keeps the state of later ones. Returns false if the
+    /// group does not pop the queue. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The checkpoint cannot be written.
+    pub fn skip_to(
+        &self,
+        catalog: &Catalog,
+        group: &str,
+        queue: &store::Queue,
+        offset: u64,
+    ) -> io::Result<bool> {
+        let Some(state) = self.loaded() else { return Ok(false) };
+        let Some(subscription) = state.get(&queue.topic, group) else { return Ok(false) };
+        match subscription.reconciled(catalog).slots.get_mut(&queue.id) {
+            Some(slot) => slot.queue_state.skip_to(offset),
+            None => return Ok(false),
+        };
+
+        self.polling.wake(subscription.origin(), group);
+        state.save(catalog).map(|()| true)
+    }
+
     /// Returns the messages in flight by group, most first.
     pub fn in_flight(&self) -> Vec<(String, usize)> {
         let mut groups: BTreeMap<String, usize> = BTreeMap::new();

@@ -44,3 +44,17 @@ fn by_result<'a, T: PartialEq>(results: impl IntoIterator<Item = (&'a str, T)>) 
     }
     distinct
 }
+
+/// The option `--filter` of a list.
+#[derive(clap::Args)]
+pub struct NameFilter {
+    /// Lists only the names that contain this text, in upper or lower case
+    #[arg(long, value_name = "TEXT")]
+    filter: Option<String>,
+}
+
+impl NameFilter {
+    fn matches(&self, name: &str) -> bool {
+        self.filter.as_ref().is_none_or(|text| name.to_lowercase().contains(&text.to_lowercase()))
+    }
+}

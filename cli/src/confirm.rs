@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::output;
 
-#[derive(Args, Clone, Copy)]
+#[derive(Args, Clone, Copy, Default)]
 #[group(skip)]
 pub struct Confirm {
     /// Does not ask for confirmation

@@ -26,7 +26,8 @@ use crate::name_server::NameServer;
 use crate::routes::{ConnectionId, UnitTopics};
 
 /// All request codes that the name server supports.
-pub const SUPPORTED_CODES: [RequestCode; 25] = [
+pub const SUPPORTED_CODES: [RequestCode; 26] = [
+    RequestCode::GET_ROUTES,
     RequestCode::GET_ROUTEINFO_BY_TOPIC,
     RequestCode::GET_QUEUE_LAYOUTS,
     RequestCode::REGISTER_BROKER,
@@ -114,6 +115,12 @@ impl Router {
                 let (route, dialect) =
                     get_route_info::handle(server, listener, &decode(request)?, &request.header, now)?;
                 Reply::with_body(json::to_vec(&route, dialect))
+            }
+            RequestCode::GET_ROUTES => {
+                self.require_brokers(peer, now)?;
+                self.require_order_config()?;
+                let list = get_route_info::handle_many(server, listener, text, &request.header, now)?;
+                Reply::with_body(json::to_vec(&list, json::Dialect::Standard))
             }
             RequestCode::REGISTER_BROKER
             | RequestCode::UNREGISTER_BROKER

@@ -23,6 +23,7 @@ mod mqtt;
 #[allow(dead_code, reason = "the system tests use the rest")]
 #[path = "../system/mqtt/client.rs"]
 mod mqtt_client;
+mod read_history;
 mod record_checksums;
 mod rosters;
 mod scheduled;

@@ -81,6 +81,7 @@ const FINITE_WORK: &[&str] = &[
     "crates/archive/src/offload.rs",
     "crates/console/src/changes.rs",
     "crates/console/src/export.rs",
+    "crates/console/src/reading/backlog.rs",
     "crates/daemon/src/tasks/panics.rs",
     "crates/frontend/src/cluster.rs",
     "crates/frontend/src/cluster/cache.rs",

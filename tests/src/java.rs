@@ -53,6 +53,17 @@ pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
     command
 }
 
+/// Returns the command for a class of a built suite that uses RocketMQ's clients. They write their logs to `home`.
+pub fn application(suite: &str, class: &str, home: &Path) -> Command {
+    let log_properties = ["user.home", "rocketmq.client.logRoot", "rocketmq.log.root"];
+
+    let mut command = Command::new("java");
+    command.args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Drocketmq.log.level=WARN"]);
+    command.args(log_properties.map(|name| format!("-D{name}={}", home.display())));
+    command.args(["-cp", &format!("{suite}/classes:{suite}/lib/*"), class]);
+    command
+}
+
 /// Returns the directory with Apache's jars and our classes, which `tests/setup` builds.
 fn jars() -> &'static str {
     static JARS: OnceLock<String> = OnceLock::new();

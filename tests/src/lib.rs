@@ -16,6 +16,7 @@
 
 pub mod acceptance;
 pub mod application_ledger;
+pub mod cli;
 pub mod cluster;
 pub mod command;
 pub mod connection;

@@ -8,6 +8,7 @@ mod crash;
 mod delivery;
 mod failover;
 mod frontends;
+mod large_lists;
 mod migrate;
 mod mqtt;
 mod node_local;

@@ -90,7 +90,31 @@ impl Broker {
             .try_for_each(|retry| self.delete_topic(retry))?;
         self.change_offsets(Scope::Group(group), mutate)?;
         self.lite.forget_group(group);
+        self.readers.retain(group, |_| false);
         blocking(|| self.offsets.persist(now_ms())).map_err(ResponseError::failed)
+    }
+
+    /// Deletes a group's offsets, start time and POP retries in one topic. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The change cannot be stored.
+    pub fn delete_offsets(&self, group: &str, topic: &str) -> Result<(), ResponseError> {
+        for retry in revive::retry_topics(self, |of, origin| of == group && origin == topic) {
+            self.delete_topic(&retry)?;
+        }
+
+        let key = offsets::key(topic, group);
+        let queues = self.store.queues_of(topic).iter().map(|queue| (queue.id as i32, 0)).collect();
+        self.change_offsets(Scope::Queues(&key, &queues), |changes| {
+            self.offsets.remove_key(&key);
+            self.offsets.subscriptions.put(&key, None);
+            changes.push(MetadataChange::Offsets { key: key.clone(), queues: None });
+            changes.push(MetadataChange::Subscription { key: key.clone(), value: None });
+            Ok(())
+        })?;
+
+        self.readers.retain(group, |reader| *reader.queue.topic != *topic);
+        self.offsets.persist(now_ms()).map_err(ResponseError::failed)
     }
 
     /// Resets a group's offsets in a topic, even while its consumers are running. Durable on return.

@@ -11,7 +11,8 @@ use protocol::message::{self, Decoded, Record, read_offset_msg_id};
 use protocol::names::{PENDING_TOPICS, REPLY_SUFFIX, dlq_topic};
 use protocol::pop::possible_origins;
 use protocol::requests::{
-    ConsumeDirectly, DecodeExt, EndTransaction, ResumeCheckHalfMessage, SendMessageBack, ViewMessage,
+    ConsumeDirectly, DecodeExt, EndTransaction, GetMessageState, ResendDeadLetter, ResumeCheckHalfMessage,
+    SendMessageBack, ViewMessage,
 };
 use remoting::Peer;
 
@@ -33,7 +34,45 @@ pub struct Request<'a> {
     pub may_block: bool,
 }
 
-impl Request<'_> {
+/// Tells a handler what to leave out of a list. It records no denials.
+pub struct Permissions<'a> {
+    request: Request<'a>,
+    /// `None` if everything is allowed.
+    caller: Option<Principal>,
+}
+
+impl Permissions<'_> {
+    /// Returns whether the caller has a permission.
+    pub fn allow(&self, need: Requirement<'_>) -> bool {
+        self.caller.as_ref().is_none_or(|caller| self.request.permits(caller, need))
+    }
+
+    /// Returns whether a topic may hold records that the caller may read.
+    pub fn may_search(&self, topic: &str) -> bool {
+        let read = Actions::SUB | Actions::GET;
+        self.allow(Requirement::topic(topic, read))
+            || possible_origins(topic).any(|(group, _)| self.allow(Requirement::group(group, read)))
+    }
+
+    /// Returns whether VIEW_MESSAGE_BY_ID would return a record to the caller.
+    pub fn may_read(&self, record: &Record<'_>) -> bool {
+        let is_orphan =
+            || self.request.broker.store.is_dropped(real_topic(record), record.physical_offset as u64);
+        let needs = || record_requirements(record, Actions::SUB | Actions::GET);
+        self.caller.is_none() || (!is_orphan() && needs().into_iter().all(|need| self.allow(need)))
+    }
+}
+
+impl<'a> Request<'a> {
+    /// Returns the caller's permissions.
+    ///
+    /// # Errors
+    /// The caller is unknown.
+    pub fn permissions(&self) -> Result<Permissions<'a>, ResponseError> {
+        let caller = if self.is_enforced() { self.restricted_caller()? } else { None };
+        Ok(Permissions { request: *self, caller })
+    }
+
     /// Checks the permissions that depend on the broker's state. Call it only while access control is on.
     ///
     /// # Errors
@@ -126,18 +165,12 @@ impl Request<'_> {
             return require(Requirement::delivered(record.topic, &ext.get("group").unwrap_or_default()));
         }
 
-        let record = Record { topic: real_topic(&record), ..record };
         // A pending record outlives its topic, whose name may have a new owner. Ending its transaction reveals nothing.
-        if code != RequestCode::END_TRANSACTION && store.is_dropped(record.topic, offset as u64) {
+        if code != RequestCode::END_TRANSACTION && store.is_dropped(real_topic(&record), offset as u64) {
             return missing();
         }
 
-        if !retry_owner::is_ambiguous_pop_retry(&record) {
-            return require(Requirement::topic(record.topic, actions));
-        }
-        possible_origins(record.topic)
-            .filter(|(group, _)| retry_owner::popped_topic(&record, group).is_some())
-            .try_for_each(|(group, _)| require(Requirement::group(group, actions)))
+        record_requirements(&record, actions).into_iter().try_for_each(require)
     }
 
     /// Returns a requirement for each group whose POP retries an existing topic may hold.
@@ -189,6 +222,18 @@ impl Request<'_> {
     }
 }
 
+/// Returns the permissions that `actions` on a stored record need.
+fn record_requirements<'r>(record: &Record<'r>, actions: Actions) -> Vec<Requirement<'r>> {
+    let record = Record { topic: real_topic(record), ..*record };
+    if !retry_owner::is_ambiguous_pop_retry(&record) {
+        return vec![Requirement::topic(record.topic, actions)];
+    }
+
+    let owners = possible_origins(record.topic)
+        .filter(|(group, _)| retry_owner::popped_topic(&record, group).is_some());
+    owners.map(|(group, _)| Requirement::group(group, actions)).collect()
+}
+
 /// Returns the physical offset that a request addresses and the actions it needs. Must decode exactly as the handler
 /// does, which rejects malformed requests.
 fn addressed_offset(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
@@ -196,6 +241,8 @@ fn addressed_offset(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
     let read = Actions::SUB | Actions::GET;
     Some(match RequestCode(frame.header.code) {
         RequestCode::VIEW_MESSAGE_BY_ID => (ViewMessage::decode(ext).ok()?.offset, read),
+        RequestCode::GET_MESSAGE_STATE => (GetMessageState::decode(ext).ok()?.offset, read),
+        RequestCode::RESEND_MESSAGE => (ResendDeadLetter::decode(ext).ok()?.offset, read),
         RequestCode::CONSUME_MESSAGE_DIRECTLY => {
             (read_offset_msg_id(&ConsumeDirectly::decode(ext).ok()?.msg_id)?.1, read)
         }

@@ -129,6 +129,7 @@ requests! {
     GET_RESOLVED_TRANSACTIONS                Broker     NoHalves  Required     Other     General;
     RECALL_MESSAGE                           Broker     NoRecall  Required     Other     General;
     CONSUMER_SEND_MSG_BACK                   Broker     NoWrites  Required     Essential General;
+    RESEND_MESSAGE                           Broker     NoWrites  Required     Copy      General;
     RESEND_DEAD_LETTER                       Broker     NoWrites  Required     Copy      General;
     STORE_DEAD_LETTERS                       Broker     NoWrites  Required     Other     Provisioning;
     STORE_LOSSES                             Broker     NoWrites  Required     Other     Provisioning;
@@ -220,6 +221,10 @@ requests! {
     // Consumer progress, for administrators.
     INVOKE_BROKER_TO_RESET_OFFSET            Broker     Serve     Required     Other     General;
     CLONE_GROUP_OFFSET                       Broker     Serve     Required     Other     General;
+    SKIP_MESSAGE                             Broker     NoChanges Required     Other     General;
+    DELETE_CONSUMER_OFFSETS                  Broker     NoChanges Required     Other     General;
+    LIST_CONSUMER_LAG                        Broker     Serve     Never        Other     Statistics;
+    LIST_DEAD_LETTER_TOPICS                  Broker     Serve     Never        Other     Statistics;
     GET_CONSUME_STATS                        Broker     Serve     Never        Other     Statistics;
     GET_ALL_CONSUMER_OFFSET                  Broker     Serve     Never        Other     General;
     QUERY_TOPIC_CONSUME_BY_WHO               Broker     Serve     Never        Other     General;
@@ -230,6 +235,8 @@ requests! {
     // Queues and messages, for administrators.
     QUERY_CONSUME_TIME_SPAN                  Broker     Serve     Never        Other     Search;
     QUERY_CONSUME_QUEUE                      Broker     Serve     Never        Other     Search;
+    FIND_MESSAGES                            Broker     Serve     Never        Lookup    Search;
+    GET_MESSAGE_STATE                        Broker     Serve     Never        Other     Search;
     QUERY_MESSAGE                            Broker     Serve     Never        Lookup    Search;
     VIEW_MESSAGE_BY_ID                       Broker     Serve     Never        Lookup    General;
 
@@ -292,6 +299,7 @@ requests! {
     GET_ALL_TOPIC_LIST_FROM_NAMESERVER       NameServer Serve     Never        Other     General;
     DELETE_TOPIC_IN_NAMESRV                  NameServer Serve     Never        Other     General;
     REGISTER_TOPIC_IN_NAMESRV                NameServer Serve     Never        Other     General;
+    GET_ROUTES                               NameServer Serve     Never        Other     General;
     GET_QUEUE_LAYOUTS                        NameServer Serve     Never        Other     General;
     GET_KVLIST_BY_NAMESPACE                  NameServer Serve     Never        Other     General;
     GET_TOPICS_BY_CLUSTER                    NameServer Serve     Never        Other     General;

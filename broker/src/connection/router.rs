@@ -18,12 +18,13 @@ use crate::connection::requests::{self, OnSlave, Server};
 use crate::connection::response::HandlerResult;
 use crate::connection::subscription_wait;
 use crate::handlers::admin::{
-    cleaning, connections, consumers, disk, groups, ha, messages, offsets, queue_layouts, queues,
-    replication, runtime, settings, stats, topics, unsupported, users,
+    cleaning, connections, consumers, disk, find_messages, groups, ha, lag_list, lag_remedies, message_state,
+    messages, offsets, queue_layouts, queues, replication, runtime, settings, stats, topics, unsupported,
+    users,
 };
 use crate::handlers::{
-    clients, consumer_offset, lock_queues, queue_offset, recall_message, resend_dead_letter,
-    resolved_transactions, send_back, store_dead_letters, store_losses,
+    clients, consumer_offset, lock_queues, queue_offset, recall_message, resend, resolved_transactions,
+    send_back, store_dead_letters, store_losses,
 };
 use crate::lite;
 use crate::name_servers::after_registration;
@@ -79,7 +80,12 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         RequestCode::STORE_LOSSES => store_losses::store(broker, &decode_body(raw_body)?)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?, may_block)?,
-        RequestCode::RESEND_DEAD_LETTER => resend_dead_letter::resend(broker, &decode(frame)?, may_block)?,
+        RequestCode::RESEND_DEAD_LETTER => {
+            resend::resend(broker, &decode(frame)?, resend::Kind::DeadLetter, may_block)?
+        }
+        RequestCode::RESEND_MESSAGE => {
+            resend::resend(broker, &decode(frame)?, resend::Kind::Message, may_block)?
+        }
 
         RequestCode::LITE_SUBSCRIPTION_CTL => {
             lite::subscribe::control(&broker.lite_context(), peer, &decode_body(raw_body)?)?
@@ -306,6 +312,16 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             offsets::copy(broker, &decode(frame)?)?;
             after_replication(HandlerResult::success())
         }
+        RequestCode::SKIP_MESSAGE => {
+            blocking(|| lag_remedies::skip_message(broker, &decode(frame)?))?;
+            after_replication(HandlerResult::success())
+        }
+        RequestCode::DELETE_CONSUMER_OFFSETS => {
+            blocking(|| lag_remedies::delete_offsets(broker, &decode(frame)?))?;
+            after_replication(HandlerResult::success())
+        }
+        RequestCode::LIST_CONSUMER_LAG => lag_list::groups(request, &decode(frame)?)?,
+        RequestCode::LIST_DEAD_LETTER_TOPICS => lag_list::dead_letter_topics(request, &decode(frame)?)?,
         RequestCode::GET_CONSUME_STATS => {
             HandlerResult::statistics(offsets::consume_stats(broker, &decode(frame)?)?)
         }
@@ -326,6 +342,8 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         }
         RequestCode::QUERY_CONSUME_QUEUE => HandlerResult::body(&queues::entries(broker, &decode(frame)?)?),
         RequestCode::QUERY_MESSAGE => messages::by_key(request, &decode(frame)?)?,
+        RequestCode::FIND_MESSAGES => find_messages::find(request, &decode(frame)?)?,
+        RequestCode::GET_MESSAGE_STATE => HandlerResult::body(&message_state::get(request, &decode(frame)?)?),
         RequestCode::VIEW_MESSAGE_BY_ID => HandlerResult::bytes(messages::view(request, &decode(frame)?)?),
 
         RequestCode::GET_BROKER_RUNTIME_INFO => HandlerResult::body(&blocking(|| runtime::info(broker))),

@@ -1,15 +1,31 @@
-//! Counts the messages that an administrator makes a consumer group skip.
+//! Moves a consumer group's offsets for an administrator, and records the messages that it skips.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::bodies::read_history::GapCause;
+use protocol::bodies::reset_offset::ResetOffset;
 use protocol::bodies::subscriptions::LossCount;
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead};
+use protocol::header::Serialization;
+use protocol::json::JsonBody;
 use protocol::names::RETRY_PREFIX;
+use protocol::requests::Fields;
+use store::Queue;
 
-use super::start_time;
+use super::{read_history, start_time};
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::connection::error::ResponseError;
 use crate::lag;
+use crate::tables::limits;
 use crate::tables::offsets::Queues;
 use crate::tables::topics::queues_in_use;
+
+/// A consumer that has messages, and has not pulled for this long, has stopped pulling because its buffer is full.
+const STOPPED_PULLING_MS: i64 = 20_000;
 
 /// Resets a group's offsets in a topic, and counts the unread messages that it passes.
 ///
@@ -22,8 +38,59 @@ pub fn reset_and_count(
     targets: &Queues,
 ) -> Result<(), ResponseError> {
     let messages = unread_before(broker, group, topic, targets);
-    broker.reset_offsets(group, topic, targets)?;
+    limits::check_offsets(broker, group, topic, targets.keys().copied())?;
 
+    // The gaps are saved first, so that no crash leaves an offset without them.
+    let queues = broker.topics.get(topic).map_or(0, |config| queues_in_use(&config));
+    let before = lag::progress(broker, &broker.pop, group, topic, queues);
+    let moves = || {
+        before.iter().filter_map(|at| {
+            let queue = at.queue.as_ref()?;
+            Some((at, queue, (*targets.get(&(queue.id as i32))?).max(0) as u64))
+        })
+    };
+    for (at, queue, target) in moves().filter(|(at, _, target)| *target > at.oldest) {
+        let pulled_to = read_history::reader(broker, group, queue).map_or(0, |reader| reader.delivered_to());
+        let delivered_to = at.delivered().max(pulled_to).min(target);
+        read_history::add_gap(broker, group, queue, at.oldest..delivered_to, GapCause::ResetAfterDelivery);
+        read_history::add_gap(broker, group, queue, delivered_to..target, GapCause::Skipped);
+    }
+    start_time::save(broker);
+
+    let reset = broker.reset_offsets(group, topic, targets);
+    for (at, queue, target) in moves() {
+        if let Some(reader) = read_history::reader(broker, group, queue) {
+            reader.skipped_to.fetch_max(target, Relaxed);
+            reader.has_stale_buffer.store(reader.delivered_to() > at.oldest, Relaxed);
+        }
+        if target < at.oldest && reset.is_ok() {
+            read_history::on_rewind(broker, group, queue, target..at.oldest);
+        }
+    }
+    reset?;
+
+    count(broker, group, topic, messages);
+    notify_stopped_consumers(broker, group);
+    Ok(())
+}
+
+/// Moves a group past its oldest unconsumed message of a queue. Blocks on disk I/O.
+///
+/// # Errors
+/// The change cannot be stored.
+pub fn skip_one(broker: &Broker, group: &str, queue: &Queue, offset: u64) -> Result<(), ResponseError> {
+    let next = offset + 1;
+    read_history::add_gap(broker, group, queue, offset..next, GapCause::Skipped);
+
+    // A reset would deliver the later messages again, although POP consumers may have acknowledged them.
+    if broker.pop.skip_to(broker, group, queue, next).map_err(ResponseError::failed)? {
+        count(broker, group, &queue.topic, 1);
+        return Ok(());
+    }
+    reset_and_count(broker, group, &queue.topic, &Queues::from([(queue.id as i32, next as i64)]))
+}
+
+fn count(broker: &Broker, group: &str, topic: &str, messages: u64) {
     if messages > 0 {
         broker.offsets.subscriptions.count_skipped(
             group,
@@ -32,7 +99,41 @@ pub fn reset_and_count(
         );
         start_time::save(broker);
     }
-    Ok(())
+}
+
+/// Sends a group's pending resets to the consumers that have stopped pulling, once. A reset takes effect with the next
+/// pull, so it would never reach a consumer that is stuck with a full buffer.
+pub fn notify_stopped_consumers(broker: &Broker, group: &str) {
+    let mut stopped: BTreeMap<(u64, String), ResetOffset> = BTreeMap::new();
+    for reader in broker.readers.with_stale_buffer(group) {
+        // Besides the table and this function, only a pull in progress holds a reader.
+        if Arc::strong_count(&reader) > 2 || now_ms() - reader.filter.lock().recorded_ms < STOPPED_PULLING_MS
+        {
+            continue;
+        }
+
+        let queue = broker.message_queue(&reader.queue.topic, reader.queue.id as i32);
+        let is_first = reader.has_stale_buffer.swap(false, Relaxed);
+        if let Some(target) =
+            broker.offsets.pending_reset(group, &queue.topic, queue.queue_id).filter(|_| is_first)
+        {
+            let offsets = stopped.entry((reader.connection.load(Relaxed), queue.topic.clone())).or_default();
+            offsets.offset_table.insert(queue, target);
+        }
+    }
+
+    for ((connection, topic), offsets) in stopped {
+        push_reset(broker, connection, group, &topic, &offsets);
+    }
+}
+
+/// Makes a Java push consumer drop the buffered messages of some queues.
+fn push_reset(broker: &Broker, connection: u64, group: &str, topic: &str, offsets: &ResetOffset) {
+    let head =
+        CommandHead::request(Serialization::Json, RequestCode::RESET_CONSUMER_CLIENT_OFFSET.0, 0).oneway();
+    let fields = [("topic", topic), ("group", group), ("timestamp", "0"), ("isForce", "true")];
+    let encode = |out: &mut Vec<u8>| frame::encode(out, &head, &Fields(&fields), &offsets.encode());
+    broker.clients.send_to_java_consumer(connection, group, encode);
 }
 
 fn unread_before(broker: &Broker, group: &str, topic: &str, targets: &Queues) -> u64 {

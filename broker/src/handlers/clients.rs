@@ -17,7 +17,7 @@ use crate::broker::Broker;
 use crate::connection::auth;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
-use crate::consumption::start_time;
+use crate::consumption::{read_history, start_time};
 use crate::reads::selector;
 use crate::tables::clients::check_id;
 use crate::tables::groups;
@@ -61,6 +61,7 @@ pub fn heartbeat(
         has_started |=
             broker.groups.get(&consumer.group_name).is_some() && start_time::on_heartbeat(broker, consumer);
     }
+    read_history::on_heartbeat(broker, data);
     if has_started {
         start_time::save(broker);
         is_new = true;

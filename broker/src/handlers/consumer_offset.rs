@@ -11,7 +11,7 @@ use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::connection::caller::Caller;
 use crate::connection::error::{Medium, ResponseError};
-use crate::consumption::{deleted_unread, start_time};
+use crate::consumption::{deleted_unread, read_history, start_time};
 use crate::reads::in_memory;
 use crate::tables::topics::MAX_QUEUES;
 use crate::writes::acks::AckCondition;
@@ -162,6 +162,9 @@ pub fn update(
         start_time::record_if_new(broker, &r.consumer_group, &r.topic, start);
     }
 
+    if let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) {
+        read_history::on_position(broker, &r.consumer_group, &queue, r.commit_offset);
+    }
     broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, r.commit_offset)?;
     if caller.oneway {
         return Ok(None);

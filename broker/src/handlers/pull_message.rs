@@ -20,9 +20,11 @@ pub use self::attempt::respond;
 use crate::archive::cold;
 use crate::broker::Broker;
 use crate::connection::error::ResponseError;
+use crate::consumption::read_history::{self, PullStart};
 use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue};
 use crate::reads::selector::{self, Selector};
 use crate::role::Role;
+use crate::tables::readers::{FilterText, Reader};
 
 /// Upper bound on the suspend time that a client requests.
 const MAX_SUSPEND_MS: i64 = 600_000;
@@ -48,6 +50,8 @@ pub struct Pull {
     pub hides_pop_retries: bool,
     /// Set if the messages count against a user's quota.
     pub meter: Option<Arc<Meter>>,
+    /// Learns how far the response reaches.
+    reader: Option<Arc<Reader>>,
     max_messages: usize,
     max_bytes: usize,
 }
@@ -88,10 +92,22 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
 
     let group = find_consumer_group(broker, group_name, &request.topic)?;
     let queue = find_queue(broker, request)?;
-    let selector = find_selector(broker, connection, request, group.consume_broadcast_enable)?;
+    let subscription = find_subscription(broker, connection, request, group.consume_broadcast_enable)?;
+    let filter = match &subscription {
+        Some(known) => FilterText { kind: &known.expression_type, expression: &known.sub_string },
+        None => FilterText {
+            kind: request.expression_type.as_deref().unwrap_or(""),
+            expression: request.subscription.as_deref().unwrap_or(""),
+        },
+    };
+    let selector = selector::read(&broker.expressions, Some(filter.kind), filter.expression)?;
 
-    if request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0 {
-        broker.commit_offset(group_name, &request.topic, request.queue_id, request.commit_offset)?;
+    let commit = (request.sys_flag & PULL_COMMIT_OFFSET != 0 && request.commit_offset >= 0)
+        .then_some(request.commit_offset);
+    let start = PullStart { connection, offset: request.queue_offset.max(commit.unwrap_or(0)), filter };
+    let reader = read_history::on_pull(broker, group_name, &queue, &start);
+    if let Some(offset) = commit {
+        broker.commit_offset(group_name, &request.topic, request.queue_id, offset)?;
     }
 
     let offset = start_offset(broker, request);
@@ -111,6 +127,7 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         group,
         hides_pop_retries: false,
         meter: None,
+        reader,
         max_messages: (request.max_msg_nums.max(1) as usize).min(broker.config.max_pull_messages),
         max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_RESPONSE_BYTES),
     })
@@ -158,15 +175,15 @@ fn find_queue(broker: &Broker, request: &PullMessage<'_>) -> Result<Arc<Queue>, 
         .ok_or_else(|| ResponseError::invalid(illegal_queue(&topic, request.queue_id)))
 }
 
-fn find_selector(
+/// Returns the consumer's subscription, or `None` if the pull carries its own.
+fn find_subscription(
     broker: &Broker,
     connection: u64,
     request: &PullMessage<'_>,
     broadcast_allowed: bool,
-) -> Result<Selector, ResponseError> {
+) -> Result<Option<SubscriptionData>, ResponseError> {
     if request.sys_flag & PULL_SUBSCRIPTION != 0 {
-        let expression = request.subscription.as_deref().unwrap_or("");
-        return selector::read(&broker.expressions, request.expression_type.as_deref(), expression);
+        return Ok(None);
     }
 
     let group = &*request.consumer_group;
@@ -182,7 +199,7 @@ fn find_selector(
         return Err(ResponseError::no_permission(remark));
     }
 
-    selector::read(&broker.expressions, Some(&subscription.expression_type), &subscription.sub_string)
+    Ok(Some(subscription))
 }
 
 /// Returns the subscription from the group's heartbeats, unless it is older than the pull's.

@@ -37,7 +37,7 @@ pub(super) fn of_group(
         .iter()
         .filter(|lag| lag.is_consumed && lag.messages > 0)
         .map(|lag| (&*lag.topic.slot, lag.position));
-    let oldest_ms = crate::lag::oldest_store_time(&context.store, first_unread).ok().flatten();
+    let oldest_ms = crate::lag::oldest_on_disk(&context.store, first_unread).ok().flatten();
     Ok(GroupLag { total: total(&lags), unread: unread(&lags), oldest_ms })
 }
 

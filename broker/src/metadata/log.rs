@@ -146,7 +146,13 @@ impl MetadataLog {
         if !unlogged.is_empty() {
             return Err(io::Error::other("an earlier change of the tables is not replicated yet"));
         }
-        if self.is_enabled() { self.log_changed_offsets(catalog, Batch::for_freeing_space()) } else { Ok(()) }
+        if !self.is_enabled() {
+            return Ok(());
+        }
+
+        // The gaps of a read history come before the offsets that pass them, but must not fail an acknowledgement.
+        let _ = self.log_subscriptions(catalog);
+        self.log_changed_offsets(catalog, Batch::for_freeing_space())
     }
 
     fn log_changed_offsets(&self, catalog: &Catalog, batch: Batch) -> io::Result<()> {

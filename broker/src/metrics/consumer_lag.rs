@@ -9,7 +9,6 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::is_system_group;
 
 use super::losses::LossSeries;
-use crate::archive::cold;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::lag::{self, Progress};
@@ -119,25 +118,11 @@ impl ConsumerLag {
 
     fn read_store_times(&mut self, broker: &Broker, previous: Option<&ConsumerLag>) {
         let mut oldest = |queues: &[Progress], offset: fn(&Progress) -> u64| {
-            let messages = queues.iter().filter_map(|at| {
-                Some((at.queue.as_ref()?, offset(at).max(at.min))).filter(|(_, offset)| *offset < at.max)
-            });
+            let messages = lag::next_messages(queues, offset);
             let key: Vec<_> = messages.clone().map(|(queue, offset)| (queue.uid, offset)).collect();
             let known = self.store_times.get(&key).or_else(|| previous?.store_times.get(&key)).copied();
 
-            let time_ms = known.or_else(|| {
-                // What the archive's cache lacks is downloaded for the next scrape.
-                let archived: Vec<_> =
-                    messages.clone().map(|(queue, offset)| cold::store_time(broker, queue, offset)).collect();
-                let archived: Vec<_> = archived.into_iter().collect::<Result<_, _>>().ok()?;
-                // The store reports damage and read errors itself.
-                let on_disk = || {
-                    lag::oldest_store_time(&broker.store, messages.map(|(queue, offset)| (&**queue, offset)))
-                        .ok()?
-                };
-                archived.into_iter().flatten().min().or_else(on_disk)
-            })?;
-
+            let time_ms = known.or_else(|| lag::oldest_store_time(broker, messages))?;
             self.store_times.insert(key, time_ms);
             Some(time_ms)
         };

@@ -215,7 +215,7 @@ impl LongPoll for Poll {
     }
 
     fn disk_need(&self) -> Option<DiskNeed> {
-        let bytes = self.registration.params.expression.len() + self.request.selector.tags.bytes();
+        let bytes = 2 * self.request.expression.len() + self.request.selector.tags.bytes();
         self.cold_stop.as_ref().map(|_| DiskNeed { lane: Lane::Consumers, bytes })
     }
 

@@ -22,9 +22,11 @@ use super::{PopContext, priority};
 use crate::clock::blocking;
 use crate::connection::error::{Medium, ResponseError};
 use crate::connection::response::HandlerResult;
+use crate::consumption::read_history;
 use crate::reads::checks::{find_consumer_group, find_topic, illegal_queue};
 use crate::reads::selector::{self, Selector};
 use crate::tables::catalog::Catalog;
+use crate::tables::readers::FilterText;
 
 /// Maximum length of an attempt id, in bytes. It is stored in the POP state of each queue.
 const MAX_ATTEMPT_ID: usize = 256;
@@ -36,6 +38,9 @@ pub struct PopRequest {
     /// `None` means any queue.
     pub(super) queue_id: Option<u32>,
     pub(super) selector: Selector,
+    /// The type and the text of the selector's expression.
+    expression_type: &'static str,
+    pub(super) expression: String,
     pub(super) orderly: bool,
     /// False for a peek or a notification, which change no state.
     pub(super) is_pop: bool,
@@ -124,6 +129,8 @@ impl PopRequest {
                 r.exp_type.as_deref(),
                 r.exp.as_deref().unwrap_or(""),
             )?,
+            expression_type: selector::type_name(r.exp_type.as_deref()),
+            expression: r.exp.as_deref().unwrap_or("").to_owned(),
             orderly: r.order,
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
@@ -185,6 +192,11 @@ impl PopRequest {
         let attempt_id = self.attempt_id.as_deref();
         let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
+        let filter = FilterText { kind: self.expression_type, expression: &self.expression };
+        if self.is_pop && own.lock().filter.renew(filter, now_ms) {
+            read_history::on_filter(context, &self.group, &self.topic, filter);
+        }
+
         let turn = cold_stop.map_or_else(|| own.lock().turn, |stop| stop.turn);
 
         let pass = Pass { response: PopResponse::new(&params), ..Pass::default() };

@@ -144,6 +144,11 @@ impl QueueState {
         self.unacked.len()
     }
 
+    /// Returns the message at an offset, if it is in flight.
+    pub fn in_flight_at(&self, offset: u64) -> Option<InFlight> {
+        self.unacked.get(&offset).copied()
+    }
+
     /// Returns the in-flight messages by offset, except those that were requeued or acknowledged.
     pub fn invisible(&self) -> impl Iterator<Item = (u64, InFlight)> {
         let active = self

@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use protocol::bodies::read_history::GapCause;
 use protocol::bodies::subscriptions::StartTime;
 use protocol::codes::ResponseCode;
 use store::Queue;
@@ -19,10 +20,11 @@ use super::queue_state::QueueState;
 use crate::archive::cold;
 use crate::clock::blocking;
 use crate::connection::error::ResponseError;
-use crate::consumption::{deleted_unread, start_time};
+use crate::consumption::{deleted_unread, read_history, start_time};
 use crate::reads::in_memory;
 use crate::tables::catalog::Catalog;
 use crate::tables::offsets::{self, Queues};
+use crate::tables::readers::LastFilter;
 use crate::tables::subscriptions::Loss;
 use crate::tables::tenant::Tenant;
 
@@ -47,6 +49,7 @@ pub struct State {
     pub tenant: Option<Tenant>,
     /// When a pop, a peek or a notification last looked at the queues. Not persisted.
     pub visited_at: Option<Instant>,
+    pub filter: LastFilter,
     /// Queues whose state was dropped since the last checkpoint.
     removed: BTreeSet<u32>,
 }
@@ -228,6 +231,16 @@ impl Subscription {
         }
 
         for (_, slot) in &slots {
+            if start.time_ms > 0 {
+                read_history::add_gap(
+                    catalog,
+                    &self.group,
+                    &slot.queue,
+                    0..slot.queue_state.next(),
+                    GapCause::NoDelivery,
+                );
+            }
+
             let deleted_to = slot.queue_state.next().min(slot.queue.bounds().0);
             if deleted_to > 0 && !cold::covers(catalog, &self.topic) {
                 blocking(|| deleted_unread::on_skipped(catalog, &self.group, &slot.queue, 0..deleted_to));

@@ -149,6 +149,11 @@ pub fn read(
     }
 }
 
+/// Returns the name of an expression type that [`read`] has accepted.
+pub fn type_name(kind: Option<&str>) -> &'static str {
+    ["SQL92", mqtt::FILTER_TYPE].into_iter().find(|name| kind == Some(name)).unwrap_or("TAG")
+}
+
 fn parse_error(reason: impl std::fmt::Display) -> ResponseError {
     let remark = format!("parse the consumer's subscription failed: {reason}");
     ResponseError::new(ResponseCode::SUBSCRIPTION_PARSE_FAILED, remark)

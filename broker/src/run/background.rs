@@ -146,6 +146,7 @@ async fn watch_clients(broker: Arc<Broker>) {
         broker.rates.sample(Instant::now(), crate::clock::now_ms());
         crate::clock::blocking(|| {
             broker.stats.sample(&broker, Instant::now());
+            crate::consumption::backlog::scan(&broker, Instant::now());
             metrics::warnings::refresh(&broker, crate::clock::now_ms());
         });
 

@@ -19,6 +19,7 @@ use crate::tables::groups::{self, Groups};
 use crate::tables::limits;
 use crate::tables::offsets::{self, Offsets, Queues};
 use crate::tables::persist::LoadError;
+use crate::tables::readers::Readers;
 use crate::tables::subscriptions::Uninformed;
 use crate::tables::topics::{self, Topics};
 
@@ -35,6 +36,8 @@ pub struct Catalog {
     pub groups: Groups,
     /// Consumer offsets.
     pub offsets: Offsets,
+    /// How far pulls have delivered each queue.
+    pub readers: Readers,
     /// Whether this master has yet to learn the start times of the other broker groups.
     pub uninformed: Uninformed,
     /// Replicates table changes to slaves through the commit log.
@@ -76,6 +79,7 @@ impl Catalog {
             )?,
             groups: Groups::load(&dir, now_ms())?,
             offsets: Offsets::load(&dir, now_ms())?,
+            readers: Readers::default(),
             uninformed: Uninformed::default(),
             metadata: MetadataLog::new(store),
             changed: Notify::new(),

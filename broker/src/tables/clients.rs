@@ -388,6 +388,30 @@ impl Clients {
         })
     }
 
+    /// Returns the consumer groups that have members. A name may occur twice.
+    pub fn consumer_groups(&self) -> Vec<String> {
+        self.with_all(|all| all.iter().flat_map(|table| table.consumers.keys().cloned()).collect())
+    }
+
+    /// Returns how many consumers of a group subscribe to a topic themselves.
+    pub fn subscribers(&self, group: &str, topic: &str) -> usize {
+        self.with_all(|all| {
+            let members =
+                all.iter().filter_map(|table| table.consumers.get(group)).flat_map(|c| c.members.values());
+            let subscribers = members.filter(|member| member.topics.iter().any(|own| own == topic));
+            subscribers.map(|member| &member.client_id).collect::<HashSet<_>>().len()
+        })
+    }
+
+    /// Sends a request to a group's consumer on a connection, if that is a Java client.
+    pub fn send_to_java_consumer(&self, connection: u64, group: &str, encode: impl FnOnce(&mut Vec<u8>)) {
+        let inner = self.inner.lock();
+        let member = inner.consumers.get(group).and_then(|c| c.members.get(&connection));
+        if let Some(member) = member.filter(|member| member.language == "JAVA") {
+            member.mailbox.send(encode);
+        }
+    }
+
     /// Returns the connected groups that subscribe to a topic.
     pub fn groups_subscribing(&self, topic: &str) -> Vec<String> {
         let mut groups: Vec<_> = self.with_all(|all| {

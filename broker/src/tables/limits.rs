@@ -187,6 +187,11 @@ pub fn has_room_for_start(catalog: &Catalog, group: &str) -> bool {
     catalog.offsets.subscriptions.has_room(group, catalog.config.max_offsets / OFFSETS_PER_SUBSCRIPTION)
 }
 
+/// Returns whether a subscription may be created only for its history. Half of the table stays free for start times.
+pub fn has_room_for_history(catalog: &Catalog, group: &str) -> bool {
+    catalog.offsets.subscriptions.has_room(group, catalog.config.max_offsets / OFFSETS_PER_SUBSCRIPTION / 2)
+}
+
 /// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
 /// the text makes the operator write a status update.
 pub fn warning(catalog: &Catalog) -> Option<Warning> {

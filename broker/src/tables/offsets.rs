@@ -160,6 +160,11 @@ impl Offsets {
         target
     }
 
+    /// Returns [`Resets::target`].
+    pub fn pending_reset(&self, group: &str, topic: &str, queue: i32) -> Option<i64> {
+        self.is_resetting().then(|| self.inner.lock().resets.target(&key(topic, group), queue)).flatten()
+    }
+
     fn is_resetting(&self) -> bool {
         self.resetting.load(Ordering::Relaxed)
     }
@@ -186,6 +191,11 @@ impl Offsets {
     /// Returns the groups that have offsets on a topic.
     pub fn groups_of(&self, topic: &str) -> Vec<String> {
         self.inner.lock().table.groups_of(topic).map(str::to_owned).collect()
+    }
+
+    /// Returns the groups that have any offsets.
+    pub fn groups(&self) -> Vec<String> {
+        self.inner.lock().table.groups()
     }
 
     /// Removes all offsets of a group.

@@ -68,6 +68,11 @@ impl Resets {
         Some(reset.offset)
     }
 
+    /// Returns the offset of an administrator's reset that no consumer has picked up.
+    pub fn target(&self, key: &str, queue: i32) -> Option<i64> {
+        self.table.get(key)?.get(&queue).filter(|reset| !reset.is_rewind).map(|reset| reset.offset)
+    }
+
     /// Returns whether a commit is accepted. While a reset is pending, only the reset offset is.
     pub fn accepts(&self, key: &str, queue: i32, offset: i64) -> bool {
         let reset = self.table.get(key).and_then(|queues| queues.get(&queue));

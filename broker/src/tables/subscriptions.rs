@@ -1,5 +1,5 @@
-//! The start time and the counts of lost messages of each consumer group and topic, in `subscriptions.jsonl`.
-//! [`crate::consumption`] decides what they are.
+//! The start time, the read history and the counts of lost messages of each consumer group and topic, in
+//! `subscriptions.jsonl`. [`crate::consumption`] decides what they are.
 //!
 //! The table is a part of [`super::offsets::Offsets`], and is persisted, replicated and deleted with the offsets. A
 //! change applies in memory first, so that a loss is counted on a full disk too.
@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
+use protocol::bodies::read_history::ReadHistory;
 use protocol::bodies::subscriptions::{
     LossCount, Losses, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
 };
@@ -24,6 +25,8 @@ use crate::tables::tenant::Tenant;
 
 /// Maximum number of subscriptions and of their queues in a page, unless one subscription has more.
 const MAX_PAGE_ITEMS: usize = 8192;
+/// This much of a read history counts as one more item.
+const HISTORY_ITEM_BYTES: usize = 512;
 /// Maximum number of remembered group deletions.
 const MAX_DELETIONS: usize = 1024;
 
@@ -76,6 +79,38 @@ impl Subscriptions {
     /// Returns the stored start time of a group on a topic.
     pub fn start(&self, group: &str, topic: &str) -> Option<StartTime> {
         self.inner.lock().table.get(&key(topic, group))?.subscription.start
+    }
+
+    /// Returns all that is stored about a group on a topic.
+    pub fn get(&self, group: &str, topic: &str) -> Option<Subscription> {
+        Some(self.inner.lock().table.get(&key(topic, group))?.subscription.clone())
+    }
+
+    /// Returns the groups that have a start time on a topic.
+    pub fn started_groups(&self, topic: &str) -> Vec<String> {
+        let prefix = key(topic, "");
+        let inner = self.inner.lock();
+        let entries = inner
+            .table
+            .range(prefix.clone()..)
+            .map_while(|(key, entry)| Some((key.strip_prefix(&prefix)?, entry)));
+        entries
+            .filter(|(_, entry)| entry.subscription.start.is_some())
+            .map(|(group, _)| group.to_owned())
+            .collect()
+    }
+
+    /// Changes the read history, which starts as `initial`.
+    pub fn edit_history(
+        &self,
+        group: &str,
+        topic: &str,
+        initial: ReadHistory,
+        change: impl FnOnce(&mut ReadHistory),
+    ) {
+        self.inner
+            .lock()
+            .edit(&key(topic, group), |subscription| change(subscription.history.get_or_insert(initial)));
     }
 
     /// Returns the number of subscriptions.
@@ -197,6 +232,11 @@ impl Subscriptions {
                 break;
             }
             items += 1 + entry.subscription.counted_to.len() + entry.subscription.inherited.len();
+            items += entry
+                .subscription
+                .history
+                .as_ref()
+                .map_or(0, |it| it.max_encoded_bytes() / HISTORY_ITEM_BYTES);
             page.subscriptions.insert(key.clone(), entry.subscription.clone());
         }
         page

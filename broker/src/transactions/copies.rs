@@ -11,12 +11,12 @@ use std::fmt;
 use std::io;
 
 use client::resend::is_user_property;
-use protocol::bodies::resolved_transactions::{HalfCopies, HalfCopy};
+use protocol::bodies::resolved_transactions::HalfCopies;
 use protocol::message::{self, Decoded, Record};
 use protocol::names::OP_HALF_TOPIC;
 use protocol::properties::{self, names};
 use ring::digest::{Context, SHA256};
-use store::Store;
+use store::{ReadError, Store};
 
 use super::half;
 use crate::reads::cursor::first_entry;
@@ -113,20 +113,27 @@ pub fn resolved(replica: &Replica, asked: &HalfCopies) -> io::Result<HalfCopies>
 
     let mut copies = Vec::new();
     for copy in asked {
-        if is_resolved(store, copy, from.physical)? {
+        if resolved_at(store, &copy.key, copy.born_ms, from.physical).map_err(io::Error::other)?.is_some() {
             copies.push(copy.clone());
         }
     }
     Ok(HalfCopies { copies })
 }
 
-fn is_resolved(store: &Store, copy: &HalfCopy, from: u64) -> io::Result<bool> {
-    let found = store
-        .find_recent_by_key(OP_HALF_TOPIC, &copy.key, from, MAX_RESOLUTIONS)
-        .map_err(io::Error::other)?;
-    Ok(found.iter().any(|bytes| {
-        let Decoded::Record(op) = message::decode(bytes, bytes.len()) else { return false };
-        let covers_until = properties::get(op.properties, COVERS_UNTIL).and_then(|text| text.parse().ok());
-        covers_until.is_some_and(|until_ms: i64| copy.born_ms <= until_ms)
+/// Returns when the producer committed a half message or rolled it back, if it did so here. Blocks on disk I/O.
+///
+/// # Errors
+/// The log or an index cannot be read.
+pub fn resolution_time(store: &Store, half: &Record<'_>) -> Result<Option<i64>, ReadError> {
+    let Some(identity) = Identity::of(half) else { return Ok(None) };
+    resolved_at(store, &identity.key.to_string(), identity.born_ms, half.physical_offset as u64)
+}
+
+fn resolved_at(store: &Store, key: &str, born_ms: i64, from: u64) -> Result<Option<i64>, ReadError> {
+    let found = store.find_recent_by_key(OP_HALF_TOPIC, key, from, MAX_RESOLUTIONS)?;
+    Ok(found.iter().rev().find_map(|bytes| {
+        let Decoded::Record(op) = message::decode(bytes, bytes.len()) else { return None };
+        let covers_until: i64 = properties::get(op.properties, COVERS_UNTIL)?.parse().ok()?;
+        (born_ms <= covers_until).then_some(op.store_timestamp)
     }))
 }

@@ -262,6 +262,11 @@ impl Transactions {
         }
     }
 
+    /// Returns whether the half message at a physical offset is unresolved. Blocks on disk I/O.
+    pub(crate) fn is_open(&self, catalog: &Catalog, physical: u64) -> Result<bool, ResponseError> {
+        self.with_open(catalog, |open| open.get(physical).is_some() || open.is_resolving(physical))
+    }
+
     /// Runs `act` on the up-to-date set of open transactions. May block on disk I/O.
     pub(super) fn with_open<T>(
         &self,

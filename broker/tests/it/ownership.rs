@@ -371,3 +371,46 @@ async fn reply_needs_permission_on_the_reply_topic() {
     // Permitted, but the requester is not connected.
     assert_eq!(f.send("other", Code::SEND_REPLY_MESSAGE_V2, "eu_bills", "REPLY_TO_CLIENT=c").await, MISSING);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_and_searches_of_everything_leave_out_what_the_user_may_not_query() {
+    let fixture = Fixture::start().await;
+    let message = fixture.store("bills", "secret", "UNIQ_KEY=K");
+    let public = fixture.store("eu_bills", "public", "UNIQ_KEY=K");
+    fixture.store("SCHEDULE_TOPIC_XXXX", "secret", "UNIQ_KEY=K REAL_TOPIC=bills REAL_QID=0");
+    fixture.store(SHARED, "secret", "UNIQ_KEY=K ORIGIN_GROUP=pay_eu");
+    assert_eq!(fixture.dead_letter("owner", message, "pay_eu").await, OK);
+    fixture.server.broker.offsets.set("pay_eu", "eu_bills", 0, 0);
+    let count = async |user, code, fields: &str, word: &str| {
+        let response = fixture.call(user, code, fields, "").await;
+        assert_eq!(response.code, OK, "{user} {fields}");
+        String::from_utf8_lossy(&response.body).matches(word).count()
+    };
+
+    let find = format!("key=K&beginTimestamp=0&endTimestamp={0}&before={0}&maxNum=32", i64::MAX);
+    for (user, secrets, others) in [("root", 4, 1), ("owner", 4, 0), ("other", 0, 1)] {
+        assert_eq!(count(user, Code::FIND_MESSAGES, &find, "secret").await, secrets, "{user}");
+        assert_eq!(count(user, Code::FIND_MESSAGES, &find, "public").await, others, "{user}");
+    }
+
+    let state = format!("offset={public}");
+    for (code, fields) in [
+        (Code::LIST_CONSUMER_LAG, ""),
+        (Code::LIST_DEAD_LETTER_TOPICS, ""),
+        (Code::GET_MESSAGE_STATE, &state),
+    ] {
+        assert!(count("root", code, fields, "pay_eu").await > 0, "{code:?}");
+        assert_eq!(count("other", code, fields, "pay_eu").await, 0, "{code:?}");
+    }
+
+    for (code, fields) in [
+        (Code::GET_MESSAGE_STATE, format!("offset={message}")),
+        (Code::RESEND_MESSAGE, format!("offset={message}&group=mine&newId=K")),
+        (Code::RESEND_MESSAGE, format!("offset={public}&group=pay_eu&newId=K")),
+        (Code::LIST_CONSUMER_LAG, "group=pay_eu".to_owned()),
+        (Code::SKIP_MESSAGE, "group=pay_eu&topic=eu_bills&queueId=0&offset=0".to_owned()),
+        (Code::DELETE_CONSUMER_OFFSETS, "group=pay_eu&topic=eu_bills".to_owned()),
+    ] {
+        assert_eq!(fixture.call("other", code, &fields, "").await.code, DENIED, "{code:?} {fields}");
+    }
+}

@@ -1,5 +1,6 @@
 //! `gantry access`: manages users and their ACLs on every master.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -207,6 +208,15 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
 }
 
+/// What a command did to a user.
+#[derive(Clone, Copy)]
+enum Effect {
+    /// Also if the previous state is unknown: the permission to change a user does not include reading it.
+    Applied,
+    /// Every master already had the requested state.
+    Unchanged,
+}
+
 /// The user that a command changes.
 struct Subject<'a> {
     routes: Routes,
@@ -236,7 +246,7 @@ impl Subject<'_> {
         let on = self
             .apply_on_masters(async |client| users::put_user(client, &user, TIMEOUT).await.map(|()| true))
             .await?;
-        self.print_result("created", &on, file.is_none().then_some(&password))
+        self.print_result(Effect::Applied, "created", &on, file.is_none().then_some(&password))
     }
 
     async fn update(&self, update: &Update) -> anyhow::Result<()> {
@@ -261,10 +271,18 @@ impl Subject<'_> {
         );
         self.confirm(update.confirm, "Change", locks_out.then_some(warning)).await?;
         let generated = user.password.as_ref().filter(|_| update.rotate);
+
+        let effect = Cell::new(Effect::Unchanged);
         let on = self
-            .apply_on_masters(async |client| users::update_user(client, &user, TIMEOUT).await.map(|()| true))
+            .apply_on_masters(async |client| {
+                let before = users::get_user(client, self.name, TIMEOUT).await.ok().flatten();
+                if before.is_none_or(|before| client::users::changes_user(&user, &before)) {
+                    effect.set(Effect::Applied);
+                }
+                users::update_user(client, &user, TIMEOUT).await.map(|()| true)
+            })
             .await?;
-        self.print_result("updated", &on, generated)
+        self.print_result(effect.get(), "updated", &on, generated)
     }
 
     async fn delete(&self, confirm: Confirm) -> anyhow::Result<()> {
@@ -279,7 +297,7 @@ impl Subject<'_> {
         });
         let on = on.await?;
         anyhow::ensure!(!on.is_empty(), "there is no user {}; gantry access users lists them", self.name);
-        self.print_result("deleted", &on, None)
+        self.print_result(Effect::Applied, "deleted", &on, None)
     }
 
     async fn put(&self, policy: &Policy, decision: &str) -> anyhow::Result<()> {
@@ -295,8 +313,18 @@ impl Subject<'_> {
         };
         self.confirm(policy.confirm, "Change", None).await?;
         let acl = users::custom_acl(self.name, entry);
+
+        let effect = Cell::new(Effect::Unchanged);
         let on = self
-            .apply_on_masters(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true))
+            .apply_on_masters(async |client| {
+                // Brokers normalize an entry, so it cannot be compared with the request.
+                let before = users::get_acl(client, self.name, TIMEOUT).await.ok();
+                users::put_acl(client, &acl, TIMEOUT).await?;
+                if before.is_none() || before != users::get_acl(client, self.name, TIMEOUT).await.ok() {
+                    effect.set(Effect::Applied);
+                }
+                Ok(true)
+            })
             .await
             .map_err(|error| {
                 if format!("{error:#}").contains(UNKNOWN_RESOURCE) {
@@ -305,7 +333,7 @@ impl Subject<'_> {
                     error
                 }
             })?;
-        self.print_result(&format!("policy for {} set", policy.resource), &on, None)
+        self.print_result(effect.get(), &format!("policy for {} set", policy.resource), &on, None)
     }
 
     async fn revoke(&self, resource: &str, confirm: Confirm) -> anyhow::Result<()> {
@@ -317,7 +345,7 @@ impl Subject<'_> {
             !on.is_empty(),
             "user {name} has no policy for {resource}; gantry access rights {name} lists them"
         );
-        self.print_result(&format!("policy for {resource} removed"), &on, None)
+        self.print_result(Effect::Applied, &format!("policy for {resource} removed"), &on, None)
     }
 
     /// Asks for confirmation if there is a warning, or if a custom resource manages the user.
@@ -367,16 +395,27 @@ impl Subject<'_> {
         }
     }
 
-    fn print_result(&self, done: &str, on: &[String], password: Option<&Secret>) -> anyhow::Result<()> {
-        let (line, password) =
-            (format!("user {}: {done} on {}", self.name, on.join(", ")), password.map(Secret::expose));
+    fn print_result(
+        &self,
+        effect: Effect,
+        done: &str,
+        on: &[String],
+        password: Option<&Secret>,
+    ) -> anyhow::Result<()> {
+        let (result, words) = match effect {
+            Effect::Applied => ("applied", done),
+            Effect::Unchanged => ("unchanged", "unchanged"),
+        };
+        let line = format!("user {}: {words} on {}", self.name, on.join(", "));
+        let password = password.map(Secret::expose);
+
         if password.is_some() {
             output::stop_when_closed();
         }
         let printed = match (self.format, password) {
-            (Format::Json, _) => {
-                output::json(&json!({ "user": self.name, "done": done, "brokers": on, "password": password }))
-            }
+            (Format::Json, _) => output::json(&json!({
+                "user": self.name, "done": done, "result": result, "brokers": on, "password": password,
+            })),
             (Format::Text, None) => output::line(&line),
             // Alone on standard output, so that it can be sent to a file.
             (Format::Text, Some(password)) => {

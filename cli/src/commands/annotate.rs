@@ -110,7 +110,12 @@ pub async fn replace_store(arguments: &ReplaceStore) -> anyhow::Result<()> {
     let (managed, cluster) = ManagedCluster::at(&arguments.kube_options, Some(&arguments.name)).await?;
     let Some(pod) = &arguments.pod else {
         managed.annotate(REPLACE, None).await?;
-        return done(&cluster, "store replacement requests cleared");
+        let text = if cluster.annotations.contains_key(REPLACE) {
+            "store replacement requests cleared"
+        } else {
+            "there are no store replacement requests"
+        };
+        return done(&cluster, text);
     };
     let named = replace_annotation(&cluster, pod)?;
     arguments.confirm.require(&format!("Discard the store of {pod}"), replace_warning(&cluster, pod)).await?;

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use admin::AdminError;
+use admin::parallel::pipelined;
+use admin::queue_reader::Gap;
+use admin::resend::was_resent;
 use admin::search::Search;
-use admin::topics::Admin;
 use clap::{Args, Subcommand};
 use client::message::ReceivedMessage;
 use client::resend::{copy_id, original_topic};
@@ -21,15 +23,14 @@ use crate::scan::Scan;
 use crate::table::table;
 use crate::{target, time};
 
-mod copies;
 mod resend;
-
-use copies::were_resent;
 
 /// Number of newest dead letters per queue that `list` reads to find their topics and whether they were resent.
 const LIST_SAMPLE_SIZE: u32 = 1_000;
 /// Number of dead letters processed concurrently.
 const CONCURRENCY: usize = 32;
+/// Number of consumer groups whose dead letters `list` reads concurrently.
+const CONCURRENT_GROUPS: usize = 16;
 
 /// Lists and resends dead-letter messages.
 ///
@@ -68,7 +69,7 @@ enum Command {
     /// Resends the dead-letter messages of a consumer group to their original topics
     ///
     /// Without --group-only, every consumer group of the topic receives them, including those that have already
-    /// consumed them. Their retry count is reset.
+    /// consumed them; on a terminal, the command names them and asks for confirmation. Their retry count is reset.
     ///
     /// Messages that were already resent are skipped, as long as the copy is retained, so you can interrupt and repeat
     /// the command. No message is lost; those in flight may be delivered twice, with the same message ID.
@@ -128,29 +129,33 @@ struct Summary {
 }
 
 async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
-    let topics = Admin::new(routes.clone()).topics().await?;
+    let topics = admin::dead_letters::topics(routes).await?;
+    topics
+        .failures
+        .iter()
+        .for_each(|error| output::note(&format!("gantry: {error}; its dead letters are not shown")));
+    if topics.has_denied {
+        output::note("gantry: dead letters that you may not query are left out");
+    }
+
     let search = Search::start(routes).await?;
+    let filled = topics.sizes.values().filter(|size| size.messages > 0);
+    let groups = Vec::from_iter(filled.filter_map(|size| size.topic.strip_prefix(DLQ_PREFIX)));
+    let mut summaries = Vec::new();
+    for some in groups.chunks(CONCURRENT_GROUPS) {
+        summaries.extend(pipelined(some, async |group| summary(routes, &search, group).await).await);
+    }
+
     let mut rows = Vec::new();
-    let mut unavailable = BTreeSet::new();
-    for group in topics.iter().filter_map(|topic| topic.strip_prefix(DLQ_PREFIX)) {
-        let route = match routes.get(&dlq_topic(group)).await {
-            // Deleted since the topics were listed.
-            Err(RouteError::NoTopic(_)) => continue,
-            route => route?,
-        };
-        // The topic belongs to another cluster.
-        if route.members.is_empty() && routes.cluster().is_some() {
-            continue;
-        }
-        unavailable.extend(route.without_master().into_iter().map(str::to_owned));
-        match summary(routes, &search, group).await {
+    for (group, summary) in groups.into_iter().zip(summaries) {
+        match summary {
             Ok(summary) => rows.extend(summary.map(|summary| (group, summary))),
             Err(error) => {
                 output::note(&format!("gantry: dead letters of group {group}: {}", format_error(&error)))
             }
         }
     }
-    warn_without_master(unavailable.iter().map(String::as_str));
+    warn_without_master(search.without_master());
     match format {
         Format::Json => rows.iter().try_for_each(|(group, summary)| {
             output::json(&json!({
@@ -197,7 +202,11 @@ async fn summary(routes: &Routes, search: &Search, group: &str) -> anyhow::Resul
     let mut newest = open().await?.newest(LIST_SAMPLE_SIZE);
     let mut summary = Summary { letters, oldest_ms: oldest.store_timestamp, ..Summary::default() };
     loop {
-        let batch = newest.up_to(CONCURRENCY).await?;
+        let batch = match newest.up_to(CONCURRENCY).await {
+            // The scan has warned about it.
+            Err(error) if error.is::<Gap>() => Vec::new(),
+            batch => batch?,
+        };
         let Some(last) = batch.last() else { return Ok(Some(summary)) };
         summary.newest_ms = last.store_timestamp;
         summary.read += batch.len() as u64;
@@ -235,6 +244,10 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
 }
 
 type Sent = anyhow::Result<bool>;
+
+async fn were_resent(search: &Search, letters: &[ReceivedMessage]) -> Vec<Sent> {
+    pipelined(letters, async |letter| Ok(was_resent(search, letter).await?)).await
+}
 
 fn to_json(group: &str, letter: &ReceivedMessage, sent: &Sent) -> serde_json::Value {
     json!({

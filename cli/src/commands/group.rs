@@ -1,17 +1,20 @@
 //! `gantry group`: shows and manages consumer groups and their offsets.
 //!
 //! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: connected consumers
-//! - `settings.rs`: create, delete
+//! - `settings.rs`: create, pause, resume, delete; `remedies.rs`: skip one message, delete the offsets of one topic
+//! - `list.rs`: all groups; `advice.rs`: what to do about lag
 
 use std::collections::BTreeMap;
 
 use admin::format;
+use admin::groups::diagnosis::{Cause, FailureRate, Obstacle, diagnose};
 use admin::groups::members::Members;
 use admin::groups::reset::{ResetRequest, ResetTarget};
-use admin::groups::{GroupDescription, Groups, Position, is_system_group};
+use admin::groups::{GroupDescription, Groups, Position};
 use clap::{Args, Subcommand};
 use client::topic_settings::unordered_warning;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
+use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::subscriptions::LossCount;
 use protocol::names::RETRY_PREFIX;
@@ -24,8 +27,11 @@ use crate::output::{self, Format};
 use crate::table::table;
 use crate::target;
 
+mod advice;
 mod clients;
+mod list;
 mod offsets;
+mod remedies;
 mod reset_target;
 mod settings;
 
@@ -43,35 +49,41 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists consumer groups with their topics, connected consumers and lag
-    #[command(after_help = "Examples:
-  gantry group list
-  gantry group list -o json")]
-    List {
-        /// Includes system consumer groups
-        #[arg(long)]
-        all: bool,
-    },
+    List(list::List),
     Create(settings::Create),
-    /// Deletes a consumer group and its offsets
+    /// Stops the delivery of messages to an existing consumer group
+    ///
+    /// Its consumers stay connected, and finish the messages that they have already fetched.
+    #[command(after_help = "Examples:
+  gantry group pause billing")]
+    Pause(settings::Switch),
+    /// Continues the delivery of messages to a paused consumer group
+    #[command(after_help = "Examples:
+  gantry group resume billing")]
+    Resume(settings::Switch),
+    /// Deletes a consumer group and its offsets, or only its offsets in one topic
     ///
     /// Fails while consumers are connected. Keeps the retry and dead-letter topics. On a terminal, asks for confirmation.
     #[command(after_help = "Examples:
-  gantry group delete billing")]
+  gantry group delete billing
+  gantry group delete billing --topic legacy")]
     Delete {
         /// The consumer group
         group: String,
+        /// Deletes only the offsets in this topic; consumers of other topics may keep running
+        #[arg(long)]
+        topic: Option<String>,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Shows a consumer group's settings, and its offset and lag in each queue
+    /// Shows a consumer group's settings, its offset and lag in each queue, and the causes of its lag
     #[command(after_help = "Examples:
   gantry group describe billing")]
     Describe {
         /// The consumer group
         group: String,
     },
-    /// Shows the connected consumers of a consumer group and their subscriptions
+    /// Shows the connected consumers of a consumer group with their subscriptions, rates and processing times
     #[command(after_help = "Examples:
   gantry group clients billing")]
     Clients {
@@ -108,10 +120,13 @@ enum Command {
         #[command(flatten)]
         safety: offsets::Safety,
     },
-    /// Skips all unread messages of a consumer group, including retries
+    /// Skips the one message that a consumer group is stuck on, or all its unread messages, including retries
     ///
     /// The messages stay in their topics. On a terminal, asks for confirmation.
     #[command(after_help = "Examples:
+  # One message; gantry group describe prints this command for a stuck queue
+  gantry group skip billing --topic orders --broker mq-broker-0 --queue 3 --offset 1200
+  # All unread messages
   gantry group skip billing --dry-run
   gantry group skip billing --topic orders --yes")]
     Skip {
@@ -120,6 +135,15 @@ enum Command {
         /// Only in this topic
         #[arg(long)]
         topic: Option<String>,
+        /// Skips only the message at this queue offset, which must be the group's oldest unconsumed one in its queue
+        #[arg(long, value_name = "N", requires_all = ["topic", "broker", "queue"])]
+        offset: Option<i64>,
+        /// The broker group of --offset
+        #[arg(long, value_name = "NAME", requires = "offset")]
+        broker: Option<String>,
+        /// The queue ID of --offset
+        #[arg(long, value_name = "N", requires = "offset")]
+        queue: Option<i32>,
         #[command(flatten)]
         safety: offsets::Safety,
     },
@@ -147,9 +171,14 @@ pub async fn run(Arguments { command, target, output: format }: &Arguments) -> a
     warn_if_partial(target, &routes).await;
     let groups = Groups::new(routes.clone());
     match command {
-        Command::List { all } => list(&groups, *all, format).await,
+        Command::List(arguments) => list::run(&groups, arguments, format).await,
         Command::Create(arguments) => settings::create(&routes, target, arguments, format).await,
-        Command::Delete { group, confirm } => {
+        Command::Pause(switch) => switch.set_consumption(&groups, target, false, format).await,
+        Command::Resume(switch) => switch.set_consumption(&groups, target, true, format).await,
+        Command::Delete { group, topic: Some(topic), confirm } => {
+            remedies::delete_offsets(&groups, group, topic, *confirm, format).await
+        }
+        Command::Delete { group, topic: None, confirm } => {
             settings::delete(&routes, target, group, *confirm, format).await
         }
         Command::Describe { group } => describe(&groups, group, format).await,
@@ -159,7 +188,22 @@ pub async fn run(Arguments { command, target, output: format }: &Arguments) -> a
             let request = ResetRequest { broker_name: broker.clone(), queue_id: *queue, ..all_queues };
             offsets::reset(&routes, &request, *safety, format).await
         }
-        Command::Skip { group, topic, safety } => {
+        Command::Skip { group, topic, offset: Some(offset), broker, queue, safety } => {
+            // clap ensures that these options are given together.
+            let queue = MessageQueue {
+                topic: topic.clone().unwrap_or_default(),
+                broker_name: broker.clone().unwrap_or_default(),
+                queue_id: queue.unwrap_or_default(),
+            };
+            remedies::skip_message(
+                &groups,
+                remedies::Obstruction { group, queue, offset: *offset },
+                *safety,
+                format,
+            )
+            .await
+        }
+        Command::Skip { group, topic, offset: None, safety, .. } => {
             let request = ResetRequest {
                 retries: true,
                 ..ResetRequest::new(group, ResetTarget::Latest, topic.clone())
@@ -170,29 +214,6 @@ pub async fn run(Arguments { command, target, output: format }: &Arguments) -> a
             offsets::copy(&routes, (from, to), topic.as_deref(), *safety, format).await
         }
     }
-}
-
-async fn list(groups: &Groups, all: bool, format: Format) -> anyhow::Result<()> {
-    let (mut groups, without_master) = groups.list().await?;
-    groups.retain(|name, _| all || !is_system_group(name));
-    warn_without_master(without_master.iter().map(String::as_str));
-    match format {
-        Format::Json => groups.iter().try_for_each(|(name, group)| {
-            output::json(&json!({
-                "group": name, "topics": group.user_topics(), "members": group.members.len(), "unread": group.lag,
-                "settings": group.settings.as_ref().map(settings_json),
-            }))
-        })?,
-        Format::Text => {
-            let mut table = table(["GROUP", "TOPICS", "CONSUMERS", "LAG"], 2);
-            for (name, group) in &groups {
-                let (members, unread) = (group.members.len().to_string(), group.lag.to_string());
-                table.add_row([name.as_str(), &group.user_topics().join(","), &members, &unread]);
-            }
-            table.print()?;
-        }
-    }
-    Ok(())
 }
 
 /// Returns the state of a group. Fails if no broker knows it.
@@ -223,12 +244,18 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
     let now = client::now_ms();
     let age_ms = |since: &Option<i64>| since.map(|since| (now - since).max(0));
     let assigned_consumer = |at: &Position| members.assigned_consumer(&at.queue()).map(str::to_owned);
+    let summary = &described.summary;
+    let is_abandoned = |at: &Position| summary.topics.get(&at.topic).is_some_and(|topic| topic.is_abandoned);
+
     match format {
         Format::Json => described.queues.iter().try_for_each(|(at, since)| {
             output::json(&json!({
                 "group": group, "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id,
                 "offset": at.committed, "min_offset": at.min_offset, "max_offset": at.max_offset,
-                "unread": at.lag(), "waits_ms": age_ms(since), "client": assigned_consumer(at),
+                "unread": (!summary.is_broadcasting).then(|| at.lag()), "waits_ms": age_ms(since).filter(|_| !summary.is_broadcasting),
+                "client": assigned_consumer(at), "abandoned": is_abandoned(at),
+                "unmoved_ms": described.stall(at).map(|stall| stall.duration_ms),
+                "stuck": described.stall(at).and_then(|stall| Obstacle::of(stall, &members)).map(Obstacle::name),
                 "mode": modes.get(&at.topic).map(|set| set.mode),
                 "warning": unordered.get(&at.topic).map(|topic| unordered_warning(group, topic)),
                 "topic_deleted_unread": warnings.deleted_unread.get(&at.topic).map_or(0, |count| count.messages),
@@ -239,34 +266,49 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
             for line in header_lines(&described, &members).into_iter().chain(modes.values().map(mode_text)) {
                 output::line(&line)?;
             }
-            let header = ["TOPIC", "BROKER", "CONSUMER", "QUEUE", "OFFSET", "MAX OFFSET", "LAG", "WAITING"];
-            let mut table = table(header, 3);
-            // Java consumers commit an offset for their retry queue at some time, even if no message has failed.
-            let is_unused = |at: &Position| at.max_offset == 0 && at.topic.starts_with(RETRY_PREFIX);
-            for (at, since) in described.queues.iter().filter(|(at, _)| !is_unused(at)) {
-                table.add_row([
-                    at.topic.clone(),
-                    at.broker_name.clone(),
-                    assigned_consumer(at).unwrap_or_else(|| "-".to_owned()),
-                    at.queue_id.to_string(),
-                    at.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
-                    at.max_offset.to_string(),
-                    at.lag().to_string(),
-                    age_ms(since).map_or_else(|| "-".to_owned(), format::time),
-                ]);
-            }
-            table.print()?;
-            let unread = described.lag();
-            let longest = described.queues.iter().filter_map(|(_, since)| age_ms(since)).max();
-            let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
-            output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
+            if !summary.is_broadcasting {
+ print_queues(&described, &members, now)?;
+}
             print_losses("warning: retention has deleted", &warnings.deleted_unread, now)?;
             print_losses("offset resets or scale-ins have skipped", &warnings.skipped, now)?;
             for topic in unordered {
                 output::line(&format!("warning: {}", unordered_warning(group, topic)))?;
             }
+
+            // The first line already says if no consumer is connected.
+            let causes = diagnose(&described, &members, summary.rates.as_ref().map(FailureRate::of), now);
+            for cause in causes.iter().filter(|cause| **cause != Cause::NoConsumer) {
+                output::lines(&(output::joined([cause]) + &output::indented(&advice::steps(cause, group))))?;
+            }
         }
     }
+    Ok(())
+}
+
+fn print_queues(described: &GroupDescription, members: &Members, now_ms: i64) -> anyhow::Result<()> {
+    let age_ms = |since: &Option<i64>| since.map(|since| (now_ms - since).max(0));
+    let header = ["TOPIC", "BROKER", "CONSUMER", "QUEUE", "OFFSET", "MAX OFFSET", "LAG", "WAITING"];
+    let mut table = table(header, 3);
+    // Java consumers commit an offset for their retry queue at some time, even if no message has failed.
+    let is_unused = |at: &Position| at.max_offset == 0 && at.topic.starts_with(RETRY_PREFIX);
+    for (at, since) in described.read_queues().filter(|(at, _)| !is_unused(at)) {
+        table.add_row([
+            at.topic.clone(),
+            at.broker_name.clone(),
+            members.assigned_consumer(&at.queue()).unwrap_or("-").to_owned(),
+            at.queue_id.to_string(),
+            at.committed.map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+            at.max_offset.to_string(),
+            at.lag().to_string(),
+            age_ms(since).map_or_else(|| "-".to_owned(), format::time),
+        ]);
+    }
+    table.print()?;
+
+    let unread = described.lag();
+    let longest = described.read_queues().filter_map(|(_, since)| age_ms(since)).max();
+    let longest = longest.map(|ms| format!(", the oldest waits for {}", format::time(ms)));
+    output::line(&format!("{unread} unread{}", longest.unwrap_or_default()))?;
     Ok(())
 }
 
@@ -280,7 +322,11 @@ fn header_lines(described: &GroupDescription, members: &Members) -> Vec<String> 
 
 fn settings_text(settings: &SubscriptionGroupConfig) -> String {
     let mut text = if settings.consume_enable {
-        format!("{} retries, then the dead-letter queue", settings.retry_max_times)
+        let retries = if settings.retry_max_times == 1 { "retry" } else { "retries" };
+        format!(
+            "{} {retries}, then the dead-letter queue (remoting consumers use their own limit)",
+            settings.retry_max_times
+        )
     } else {
         "consumption is disabled".to_owned()
     };
@@ -334,7 +380,7 @@ mod tests {
         };
         let expected = [
             "no consumers are connected",
-            "settings on a, b: 16 retries, then the dead-letter queue",
+            "settings on a, b: 16 retries, then the dead-letter queue (remoting consumers use their own limit)",
             "settings on c: consumption is disabled; broadcasting is disabled; orderly",
         ];
         assert_eq!(header_lines(&described, &Members::default()), expected);

@@ -7,11 +7,12 @@ use admin::format::count;
 pub use admin::system_topics::is_system_topic;
 use admin::topics::{Admin, QueueBounds, Scope};
 use clap::{Args, Subcommand};
-use client::routes::{Route, RouteError, Routes};
+use client::routes::{Route, Routes};
 use client::topic_settings::{message_type, permission, without_list_state};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig};
 use serde_json::json;
 
+use super::NameFilter;
 use crate::confirm::Confirm;
 use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, warn_without_master};
@@ -49,6 +50,8 @@ enum Command {
         /// Includes system, retry and dead-letter topics
         #[arg(long)]
         all: bool,
+        #[command(flatten)]
+        filter: NameFilter,
     },
     Create(create::Arguments),
     Spread(spread::Arguments),
@@ -78,7 +81,7 @@ pub async fn run(Arguments { command, target, output: format }: &Arguments) -> a
     let routes = target.routes().await?;
     warn_if_partial(target, &routes).await;
     match command {
-        Command::List { all } => list(&routes, *all, *format).await,
+        Command::List { all, filter } => list(&routes, *all, filter, *format).await,
         Command::Create(arguments) => create::run(&routes, target, arguments, *format).await,
         Command::Spread(arguments) => spread::run(&routes, target, arguments, *format).await,
         Command::Delete { topic, confirm } => delete::run(&routes, target, topic, *confirm, *format).await,
@@ -90,22 +93,18 @@ fn scope(routes: &Routes) -> Scope {
     routes.cluster().map_or(Scope::Everywhere, |cluster| Scope::Cluster(cluster.to_owned()))
 }
 
-async fn list(routes: &Routes, all: bool, format: Format) -> anyhow::Result<()> {
+async fn list(routes: &Routes, all: bool, filter: &NameFilter, format: Format) -> anyhow::Result<()> {
     let admin = Admin::new(routes.clone());
     let info = admin.cluster_info().await?;
-    let mut topics: BTreeSet<String> = admin.topics().await?.into_iter().collect();
-    topics.retain(|topic| all || !is_system_topic(topic, &info));
-    let mut rows = Vec::new();
-    for topic in topics {
-        match routes.refresh(&topic).await {
-            // The topic belongs to another cluster.
-            Ok(route) if route.members.is_empty() && routes.cluster().is_some() => {}
-            Ok(route) => rows.push((topic, route)),
-            // Deleted since the topics were listed, or known to a name server but on no broker.
-            Err(RouteError::NoTopic(_)) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
+    let mut topics = admin.topics().await?;
+    topics.retain(|topic| (all || !is_system_topic(topic, &info)) && filter.matches(topic));
+    topics.sort_unstable();
+
+    // A topic has no route if it was deleted since, and no members if it belongs to another cluster.
+    let found = admin.routes_of(&topics).await?;
+    let mut rows =
+        Vec::from_iter(topics.into_iter().zip(found).filter_map(|(topic, route)| Some((topic, route?))));
+    rows.retain(|(_, route)| !route.members.is_empty() || routes.cluster().is_none());
     warn_without_master(rows.iter().flat_map(|(_, route)| route.without_master()));
     let mut configs = if rows.is_empty() { BTreeMap::new() } else { optional(admin.topic_configs().await) };
     let mut table = table(["TOPIC", "BROKERS", "WRITE QUEUES", "READ QUEUES", "TYPE", "PERMISSION"], 2);

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use admin::format;
+use admin::history::{Outcome, distinct_messages, history};
+use admin::search::Search;
 use admin::transactions::{DiscardedTransaction, Open, Transactions};
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use client::now_ms;
+use client::routes::Routes;
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactionsOfGroup};
 use protocol::properties::names;
 use serde_json::{Value, json};
@@ -61,12 +64,12 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     let routes = arguments.target.routes().await?;
     warn_if_partial(&arguments.target, &routes).await;
-    let transactions = Transactions::new(routes);
+    let transactions = Transactions::new(routes.clone());
     match &arguments.command {
         Command::List { group: None, .. } => count_all(&transactions, format).await,
         Command::List { group: Some(group), count } => list(&transactions, group, *count, format).await,
-        Command::Describe { id } => describe(&transactions, id, format).await,
-        Command::Check { id } => check(&transactions, id, format).await,
+        Command::Describe { id } => describe(&routes, &transactions, id, format).await,
+        Command::Check { id } => check(&routes, &transactions, id, format).await,
     }
 }
 
@@ -291,19 +294,43 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
     Ok(())
 }
 
-async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Transaction> {
+/// Returns an open or discarded transaction. For any other, the error has its outcome.
+async fn find_one(routes: &Routes, transactions: &Transactions, id: &str) -> anyhow::Result<Transaction> {
     // Open transactions come first, because a discarded one may have been reopened.
-    match find(transactions, None).await?.into_iter().find(|transaction| transaction.has_id(id)) {
-        Some(found) => Ok(found),
-        None => bail!(
-            "no transaction {id} is open or was discarded: it is resolved, or it never existed; gantry transaction \
+    let listed = match find(transactions, None).await?.into_iter().find(|transaction| transaction.has_id(id))
+    {
+        Some(open) if open.is_open() => return Ok(open),
+        other => other,
+    };
+
+    let search = Search::start(routes).await?;
+    let records = search.by_id(id, None).await.messages;
+    let outcome = match distinct_messages(&records).first() {
+        Some(record) => Some(history(&search, record).await?.outcome),
+        None => None,
+    };
+
+    let details = format!("gantry message history {id} has the details");
+    match (listed, outcome) {
+        (Some(_), Some(Outcome::Stored)) => {
+            bail!("transaction {id} was committed since it was discarded; {details}")
+        }
+        (Some(discarded), outcome) if outcome != Some(Outcome::RolledBack) => Ok(discarded),
+        (_, Some(outcome)) => bail!("the message of transaction {id} is {outcome}; {details}"),
+        (_, None) => bail!(
+            "no transaction {id} is open or was discarded, and no message with this id is found; gantry transaction \
              list shows those that there are"
         ),
     }
 }
 
-async fn describe(transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
-    let found = find_one(transactions, id).await?;
+async fn describe(
+    routes: &Routes,
+    transactions: &Transactions,
+    id: &str,
+    format: Format,
+) -> anyhow::Result<()> {
+    let found = find_one(routes, transactions, id).await?;
     let message = transactions.message(&found.broker_name, found.info().offset_msg_id).await?;
     let property = |name| message.as_ref().and_then(|message| message.property(name));
     if format == Format::Json {
@@ -332,8 +359,8 @@ async fn describe(transactions: &Transactions, id: &str, format: Format) -> anyh
     Ok(lines.iter().try_for_each(|(name, value)| output::line(&format!("{name:<15} {value}")))?)
 }
 
-async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
-    let found = find_one(transactions, id).await?;
+async fn check(routes: &Routes, transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
+    let found = find_one(routes, transactions, id).await?;
     let (info, was_open) = (found.info(), found.is_open());
     if !was_open && !info.msg_id.is_empty() {
         // Reopening it again would deliver the message twice.

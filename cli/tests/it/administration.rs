@@ -85,12 +85,37 @@ fn administration_commands_guard_changes_and_find_the_local_cluster() {
     confirmed_and_scripted_changes_are_made(&shop);
     changes_to_what_custom_resources_manage_warn(&shop);
     type_permission_attributes_and_mode_are_set_and_shown(&shop);
+    repeated_changes_are_reported_as_unchanged(&shop);
     a_queue_list_is_stored_used_shown_and_dropped(&shop);
     client_properties_let_the_example_user_consume(&shop);
     local_commands_do_not_look_for_kubernetes(&shop);
     assert_eq!(shop.warnings(&format!("restart shop -n {}", shop.0.name_server())), "");
     up.event("restarted");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+fn repeated_changes_are_reported_as_unchanged(shop: &Shop) {
+    shop.warnings("group create twice");
+    let cases = [
+        ("access allow app Topic:twice sub,pub", "applied"),
+        ("access deny app Topic:twice sub,pub", "applied"),
+        ("access quota app --connections 7", "applied"),
+        ("access update app --enabled false", "applied"),
+        ("group reset twice --to earliest --topic orders", "changed"),
+        ("group create twice --mode pop --topic orders", "changed"),
+    ];
+    for (line, first) in cases {
+        assert_eq!(shop.json(line)[0]["result"], first, "{line}");
+        assert_eq!(shop.json(line)[0]["result"], "unchanged", "{line}");
+    }
+
+    let (_, shown, _) = shop.run("access allow app Topic:x Pub");
+    assert_eq!(shown, "user app: unchanged on shop-broker-0, shop-broker-1\n");
+    let (_, shown, _) = shop.run(&format!("replace-store shop --clear -n {}", shop.0.name_server()));
+    assert_eq!(shown, "shop: there are no store replacement requests\n");
+
+    shop.assert_fails("access allow ap Topic:x Pub", 1, "is not exist");
+    shop.assert_fails("access update ap --enabled false", 1, "is not exist");
 }
 
 fn a_queue_list_is_stored_used_shown_and_dropped(shop: &Shop) {
@@ -122,7 +147,9 @@ fn a_queue_list_is_stored_used_shown_and_dropped(shop: &Shop) {
     shop.assert_fails("produce ledger --body 1 --property __SHARDINGKEY=k", 1, "after 1 attempts");
     shop.warnings("topic create ledger --permission ReadWrite");
 
-    let request = shop.json("topic spread ledger")[0]["request"].clone();
+    let spread = shop.json("topic spread ledger").remove(0);
+    assert_eq!(spread["result"], "unchanged");
+    let request = spread["request"].clone();
     assert!(request.is_string());
     assert!(
         shop.json("topic describe ledger").iter().all(|row| row["attributes"]["queue.spread"] == request)
@@ -147,7 +174,14 @@ fn reset_to_a_future_time_is_rejected(shop: &Shop) {
 fn declined_changes_are_not_made(shop: &Shop) {
     shop.warnings("group copy mail done");
     shop.warnings("group skip done");
-    let state = || ["topic list", "group list", "access users"].map(|line| shop.json(line));
+    let state = || {
+        ["topic list", "group list", "access users"].map(|line| {
+            let mut rows = shop.json(line);
+            // An age changes by itself.
+            rows.iter_mut().for_each(|row| _ = row["waits_ms"].take());
+            rows
+        })
+    };
     let (before, replace) =
         (state(), format!("replace-store shop shop-broker-0-0 -n {}", shop.0.name_server()));
     let cases = [

@@ -78,8 +78,14 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         Code::UPDATE_AND_GET_GROUP_FORBIDDEN => (required(), &["readable"]),
         Code::INVOKE_BROKER_TO_RESET_OFFSET => (required(), &["timestamp", "queueId", "offset"]),
         Code::CLONE_GROUP_OFFSET => (required(), &["srcGroup", "destGroup", "offline"]),
-        Code::RESEND_DEAD_LETTER if ext.get("dryRun").as_deref() == Some("true") => return None,
-        Code::RESEND_DEAD_LETTER => (required(), &["offset", "newId"]),
+        Code::SKIP_MESSAGE => (required(), &["queueId", "offset"]),
+        Code::RESEND_DEAD_LETTER | Code::RESEND_MESSAGE | Code::DELETE_CONSUMER_OFFSETS
+            if ext.get("dryRun").as_deref() == Some("true") =>
+        {
+            return None;
+        }
+        Code::DELETE_CONSUMER_OFFSETS => (required(), &["topic"]),
+        Code::RESEND_DEAD_LETTER | Code::RESEND_MESSAGE => (required(), &["offset", "newId"]),
         Code::RESTORE_TOPIC if ext.get("step").as_deref() == Some("poll") => return None,
         Code::RESTORE_TOPIC => {
             (named("Topic", "target"), &["topic", "time", "stranded", "force", "step", "task"])
@@ -227,7 +233,7 @@ mod tests {
         RESET_CONSUMER_CLIENT_OFFSET PUSH_REPLY_MESSAGE_TO_CLIENT PROXIED_CLIENTS CLIENT_PRESENCE PAUSE_QUEUES";
     const WITHOUT_EFFECT: &str = "PEEK_MESSAGE POLLING_INFO INVOKE_BROKER_TO_GET_CONSUMER_STATUS POP_ROLLBACK \
         RESET_MASTER_FLUSH_OFFSET CONTROLLER_APPLY_BROKER_ID MQTT_RETAINED MQTT_GET_SESSION MQTT_LIST_SESSIONS \
-        MQTT_STATUS MQTT_BACKLOG";
+        MQTT_STATUS MQTT_BACKLOG FIND_MESSAGES";
 
     fn broker() -> Server {
         Server::Broker { cluster: "C".to_owned() }

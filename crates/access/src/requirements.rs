@@ -125,6 +125,7 @@ impl Server {
                     | Code::GET_KV_CONFIG
                     | Code::GET_KVLIST_BY_NAMESPACE
                     | Code::GET_QUEUE_LAYOUTS
+                    | Code::GET_ROUTES
             )
     }
 
@@ -220,7 +221,12 @@ fn broker_requirements(
         // These address a record by its physical offset, and the broker authorizes against that record. A topic in the
         // request cannot be trusted.
         Code::VIEW_MESSAGE_BY_ID | Code::END_TRANSACTION | Code::RESUME_CHECK_HALF_MESSAGE => &[],
-        Code::CONSUMER_SEND_MSG_BACK => &[group("group", sub)],
+        // The broker leaves out the topics and groups that the user may not query.
+        Code::FIND_MESSAGES | Code::GET_MESSAGE_STATE | Code::LIST_DEAD_LETTER_TOPICS => &[],
+        Code::LIST_CONSUMER_LAG if fields.get("group").is_some() => &[group("group", get)],
+        Code::LIST_CONSUMER_LAG => &[Some(Requirement::group("*", Actions::LIST))],
+        Code::DELETE_CONSUMER_OFFSETS => &[group("group", Actions::DELETE)],
+        Code::CONSUMER_SEND_MSG_BACK | Code::RESEND_MESSAGE => &[group("group", sub)],
         Code::CONSUME_MESSAGE_DIRECTLY => &[consumers(sub)],
         // Proxies serve routes without a permission, as name servers do.
         Code::GET_ROUTEINFO_BY_TOPIC => &[],
@@ -234,7 +240,7 @@ fn broker_requirements(
         ],
         Code::DELETE_TOPIC_IN_BROKER => &[topic(Actions::DELETE)],
         Code::DELETE_SUBSCRIPTIONGROUP => &[group("groupName", Actions::DELETE)],
-        Code::INVOKE_BROKER_TO_RESET_OFFSET | Code::UPDATE_AND_GET_GROUP_FORBIDDEN => {
+        Code::INVOKE_BROKER_TO_RESET_OFFSET | Code::SKIP_MESSAGE | Code::UPDATE_AND_GET_GROUP_FORBIDDEN => {
             &[group("group", update), topic(update)]
         }
         Code::CLONE_GROUP_OFFSET => {

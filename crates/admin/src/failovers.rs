@@ -177,9 +177,12 @@ fn from_status(managed: Managed, last: &LastFailover) -> Option<Failover> {
 impl History {
     /// Keeps what concerns the time from `since_ms` on, including an outage that began earlier.
     pub fn retain_since(&mut self, since_ms: i64) {
+        let mut groups = std::collections::BTreeSet::new();
         self.failovers.retain(|failover| {
+            let is_newest = groups.insert(failover.group.clone());
             let outage_ms = failover.writable_after_ms.unwrap_or(failover.elected_after_ms);
             failover.time_ms.saturating_add(outage_ms) >= since_ms
+                || (is_newest && failover.writable_after_ms.is_none())
         });
         self.gaps.retain(|gap| !matches!(gap, Gap::NotKept { before_ms: Some(ms), .. } if *ms <= since_ms));
     }
@@ -269,6 +272,7 @@ mod tests {
         };
 
         assert_eq!(since(0), [json!([["cut"], ["whole"]]), json!([["cut", 50], ["old", null]])]);
-        assert_eq!(since(65), [json!([["cut"]]), json!([["old", null]])]);
+        assert_eq!(since(65), [json!([["cut"], ["whole"]]), json!([["old", null]])]);
+        assert_eq!(since(71)[0], json!([["whole"]]), "it has not become writable");
     }
 }

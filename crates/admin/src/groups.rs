@@ -1,36 +1,42 @@
 //! Consumer group operations, which send requests to every broker that knows the group.
 //!
 //! - [`requests`]: one function per request
+//! - [`list`]: all groups with their lag; [`diagnosis`]: why one lags; [`remedies`]: skipping one message
 //! - [`members`]: connected consumers with their subscriptions and queues
 //! - [`rates`]: consumed and failed messages per second
 //! - [`reset`]: planning and applying offset resets and copies
-//! - `settings`: creating and deleting a group, and its request modes
+//! - [`settings`]: creating and deleting a group, and its request modes
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::RequestError;
 use client::broker::{self, PullStatus, Queue};
-use client::message::read_records;
+use client::message::{ReceivedMessage, read_records};
 use client::routes::Routes;
-use client::{Client, replica, survey};
-use protocol::bodies::heartbeat::MessageModel;
+use client::{Client, survey};
+use protocol::bodies::group_lag::{GroupLag, Stall};
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::stats::{OffsetWrapper, TopicOffset};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::subscriptions::LossCount;
 use protocol::codes::ResponseCode;
+use protocol::names::LITE_TOPIC;
 pub use protocol::names::is_system_group;
-use protocol::names::{LITE_TOPIC, RETRY_PREFIX};
 use protocol::requests::PullMessage;
 
+use self::list::Summary;
 use crate::AdminError;
-use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
+use crate::broker_groups::{broker_groups, without_master};
+use crate::parallel::{pipelined, try_pipelined};
 
+pub mod diagnosis;
+pub mod list;
 pub mod members;
 pub mod rates;
+pub mod remedies;
 pub mod requests;
 pub mod reset;
-mod settings;
+pub mod settings;
 
 /// What the brokers know to be wrong with a group's consumption.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -50,28 +56,6 @@ pub const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 #[derive(Clone)]
 pub struct Groups {
     routes: Routes,
-}
-
-/// Summary of a consumer group for listings.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Summary {
-    /// The topics it consumes, including its retry topic.
-    pub topics: BTreeSet<String>,
-    /// Client ids of the connected members.
-    pub members: BTreeSet<String>,
-    /// Clustering or broadcasting. `None` while no member is connected.
-    pub message_model: Option<MessageModel>,
-    /// Messages that it has not read yet.
-    pub lag: i64,
-    /// The settings on the first broker that has the group.
-    pub settings: Option<SubscriptionGroupConfig>,
-}
-
-impl Summary {
-    /// Returns the topics that the group consumes, without retry topics.
-    pub fn user_topics(&self) -> Vec<String> {
-        self.topics.iter().filter(|topic| !topic.starts_with(RETRY_PREFIX)).cloned().collect()
-    }
 }
 
 /// A group's offset in one queue.
@@ -134,6 +118,8 @@ pub struct GroupDescription {
     pub queues: Vec<(Position, Option<i64>)>,
     /// Messages that it has not acknowledged in lite topics.
     pub lite_lag: i64,
+    /// What a list shows of it, with all stalled queues.
+    pub summary: Summary,
     /// Broker groups without a master, whose data comes from a slave.
     pub without_master: Vec<String>,
 }
@@ -144,9 +130,23 @@ impl GroupDescription {
         !self.settings.is_empty() || !self.queues.is_empty()
     }
 
-    /// Returns the number of messages that the group has not consumed.
+    /// Returns the queues in which the brokers' offsets are those of the group's consumers.
+    pub fn read_queues(&self) -> impl Iterator<Item = &(Position, Option<i64>)> {
+        let is_abandoned = |topic| self.summary.topics.get(topic).is_some_and(|it| it.is_abandoned);
+        self.queues.iter().filter(move |(at, _)| !self.summary.is_broadcasting && !is_abandoned(&at.topic))
+    }
+
+    /// Returns for how long the offset in a queue has not moved, if that is known.
+    pub fn stall(&self, at: &Position) -> Option<&Stall> {
+        self.summary
+            .stalls
+            .iter()
+            .find(|it| (it.topic.as_str(), it.broker.as_str(), it.queue) == sort_key(at))
+    }
+
+    /// Returns the number of messages that the group has not consumed, without abandoned topics.
     pub fn lag(&self) -> i64 {
-        self.lite_lag + self.queues.iter().map(|(at, _)| at.lag()).sum::<i64>()
+        self.lite_lag + self.read_queues().map(|(at, _)| at.lag()).sum::<i64>()
     }
 }
 
@@ -156,39 +156,6 @@ impl Groups {
         Self { routes }
     }
 
-    /// Returns all groups by name, and the broker groups without a master.
-    pub async fn list(&self) -> Result<(BTreeMap<String, Summary>, Vec<String>), AdminError> {
-        let brokers = broker_groups(&self.routes).await?;
-        let mut groups = BTreeMap::new();
-        for broker in &brokers {
-            let listed = broker.call(self.routes.connections(), "list the consumer groups", list_at).await?;
-            for (name, partial) in listed {
-                let group: &mut Summary = groups.entry(name).or_default();
-                group.topics.extend(partial.topics);
-                group.members.extend(partial.members);
-                group.lag += partial.lag;
-                group.message_model = group.message_model.or(partial.message_model);
-                group.settings = group.settings.take().or(partial.settings);
-            }
-        }
-        Ok((groups, owned(without_master(&brokers))))
-    }
-
-    /// Returns the names that [`Groups::list`] returns, with two requests per broker group.
-    pub async fn names(&self) -> Result<BTreeSet<String>, AdminError> {
-        let request = |client| async move {
-            let configured = replica::groups(&client).await?.subscription_group_table.into_keys();
-            let offsets = replica::offsets(&client).await?;
-            let consuming = topics_and_groups(offsets.keys()).map(|(_, group)| group.to_owned());
-            Ok(Vec::from_iter(configured.chain(consuming)))
-        };
-        let mut names = BTreeSet::new();
-        for broker in broker_groups(&self.routes).await? {
-            names.extend(broker.call(self.routes.connections(), "list the consumer groups", request).await?);
-        }
-        Ok(names)
-    }
-
     /// Returns the state of a group on all brokers. Empty if no broker knows it.
     pub async fn describe(&self, group: &str) -> Result<GroupDescription, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
@@ -196,25 +163,22 @@ impl Groups {
             without_master: owned(without_master(&brokers)),
             ..GroupDescription::default()
         };
-        for broker in &brokers {
-            let operation = format!("query consumer group {group}");
-            let call = |client| async move {
-                let settings = requests::settings(&client, group).await?;
-                let mut positions = positions(&client, group, &BTreeSet::new()).await?;
-                let parent = settings.as_ref().and_then(SubscriptionGroupConfig::lite_parent);
-                positions.retain(|at| Some(at.topic.as_str()) != parent);
-                Ok((lite_lag(&client, settings.as_ref()).await?, settings, positions))
-            };
-            let (lite_lag, settings, positions) =
-                broker.call(self.routes.connections(), &operation, call).await?;
-            description.lite_lag += lite_lag;
-            description.settings.extend(settings.map(|settings| (broker.name.clone(), settings)));
-            for position in positions {
-                let position = Position { broker_name: broker.name.clone(), ..position };
-                let next_store_time = self.next_store_time(broker, &position).await;
-                description.queues.push((position, next_store_time));
-            }
+
+        let operation = format!("query consumer group {group}");
+        let request = |client| async move { describe_at(&client, group).await };
+        let parts = try_pipelined(&brokers, async |broker| {
+            broker.call(self.routes.connections(), &operation, request).await
+        });
+        for (broker, part) in brokers.iter().zip(parts.await?) {
+            description.lite_lag += part.lite_lag;
+            description.settings.extend(part.settings.map(|settings| (broker.name.clone(), settings)));
+            description.summary.lacks_stalls |= !part.has_stalls;
+            description.summary.add(part.lag);
+
+            let on_broker = |(at, since)| (Position { broker_name: broker.name.clone(), ..at }, since);
+            description.queues.extend(part.queues.into_iter().map(on_broker));
         }
+
         description.queues.sort_by(|(a, _), (b, _)| sort_key(a).cmp(&sort_key(b)));
         Ok(description)
     }
@@ -237,22 +201,50 @@ impl Groups {
         }
         Ok(warnings)
     }
+}
 
-    /// Returns the store time of the oldest unconsumed message, or `None` if there is none or it cannot be read.
-    async fn next_store_time(&self, broker: &BrokerGroup, position: &Position) -> Option<i64> {
-        if position.lag() == 0 {
-            return None;
-        }
-        let request =
-            &PullMessage::new(TOOLS_GROUP, &position.topic, position.queue_id, position.oldest(), 1);
-        let pull = |client| async move { broker::pull(&client, request, broker::TIMEOUT).await };
-        let pulled = broker.call(self.routes.connections(), "read the next message", pull).await.ok()?;
-        let read = read_records(&pulled.records, &broker.name);
-        read.messages
-            .first()
-            .filter(|_| pulled.status == PullStatus::Messages)
-            .map(|next| next.store_timestamp)
+/// One broker's part of a [`GroupDescription`].
+struct DescribedPart {
+    settings: Option<SubscriptionGroupConfig>,
+    queues: Vec<(Position, Option<i64>)>,
+    lite_lag: i64,
+    lag: GroupLag,
+    has_stalls: bool,
+}
+
+async fn describe_at(client: &Client, group: &str) -> Result<DescribedPart, RequestError> {
+    let (lag, has_stalls) = list::one_group(client, group).await?;
+    let settings = lag.settings();
+
+    let mut positions = positions(client, group, &BTreeSet::new()).await?;
+    let parent = settings.as_ref().and_then(SubscriptionGroupConfig::lite_parent);
+    positions.retain(|at| Some(at.topic.as_str()) != parent);
+
+    let times = pipelined(&positions, async |at| next_store_time(client, at).await).await;
+    let queues = positions.into_iter().zip(times).collect();
+    Ok(DescribedPart {
+        lite_lag: lite_lag(client, settings.as_ref()).await?,
+        settings,
+        queues,
+        lag,
+        has_stalls,
+    })
+}
+
+/// Returns the oldest unconsumed message, or `None` if there is none or it cannot be read.
+async fn next_message(client: &Client, at: &Position) -> Option<ReceivedMessage> {
+    if at.lag() == 0 {
+        return None;
     }
+
+    let request = PullMessage::new(TOOLS_GROUP, &at.topic, at.queue_id, at.oldest(), 1);
+    let pulled = broker::pull(client, &request, broker::TIMEOUT).await.ok()?;
+    let first = read_records(&pulled.records, &at.broker_name).messages.into_iter().next();
+    first.filter(|_| pulled.status == PullStatus::Messages)
+}
+
+async fn next_store_time(client: &Client, at: &Position) -> Option<i64> {
+    Some(next_message(client, at).await?.store_timestamp)
 }
 
 fn owned(names: Vec<&str>) -> Vec<String> {
@@ -266,48 +258,6 @@ fn sort_key(position: &Position) -> (&str, &str, i32) {
 /// Splits the keys of a broker's offset table, except those of lite topics.
 fn topics_and_groups<'a>(keys: impl Iterator<Item = &'a String>) -> impl Iterator<Item = (&'a str, &'a str)> {
     keys.filter(|key| !key.starts_with(LITE_TOPIC)).filter_map(|key| key.rsplit_once('@'))
-}
-
-/// Lists the groups that one broker knows.
-async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestError> {
-    let mut groups: BTreeMap<String, Summary> = BTreeMap::new();
-    for (name, settings) in replica::groups(&client).await?.subscription_group_table {
-        groups.insert(name, Summary { settings: Some(settings), ..Summary::default() });
-    }
-    let offsets = replica::offsets(&client).await?;
-    for (topic, group) in topics_and_groups(offsets.keys()) {
-        groups.entry(group.to_owned()).or_default().topics.insert(topic.to_owned());
-    }
-    let mut bounds: BTreeMap<String, BTreeMap<i32, TopicOffset>> = BTreeMap::new();
-    for (name, group) in &mut groups {
-        // The offset table lacks acknowledgements after an in-flight POP message, and retry topics that were never read.
-        // It is only the fallback for a group whose progress cannot be read.
-        let has_consumed = group.settings.is_some() && !group.topics.is_empty() && !is_system_group(name);
-        let stats =
-            if has_consumed { progress(&client, name).await.unwrap_or_default() } else { Progress::new() };
-        group.topics.extend(stats.keys().cloned());
-        if let Some(connected) = survey::consumers(&client, name).await? {
-            group.message_model = Some(connected.message_model);
-            group.members.extend(connected.connection_set.into_iter().map(|member| member.client_id));
-            group.topics.extend(connected.subscription_table.into_keys());
-        }
-        let parent = group.settings.as_ref().and_then(SubscriptionGroupConfig::lite_parent);
-        group.topics.extend(parent.map(str::to_owned));
-        group.lag += lite_lag(&client, group.settings.as_ref()).await?;
-        for topic in group.topics.iter().filter(|topic| Some(topic.as_str()) != parent) {
-            if !bounds.contains_key(topic) {
-                bounds.insert(topic.clone(), survey::queues(&client, topic).await?);
-            }
-            let committed = offsets.get(&format!("{topic}@{name}"));
-            for (queue_id, bounds) in &bounds[topic] {
-                let reported =
-                    stats.get(topic).and_then(|queues| Some(queues.get(queue_id)?.consumer_offset));
-                let committed = reported.or_else(|| committed?.get(queue_id).copied());
-                group.lag += position(topic, *queue_id, committed, bounds).lag();
-            }
-        }
-    }
-    Ok(groups)
 }
 
 /// Returns the number of unacknowledged messages in lite topics. Only a master has it, so a slave yields 0.
@@ -423,7 +373,7 @@ mod tests {
         })
         .await;
         let client = Connections::default().to(&addr).await.unwrap();
-        assert_eq!(list_at(client).await.unwrap()["G"].lag, 3);
+        assert_eq!(list::list_each(&client).await.unwrap().items[0].topics[0].lag, 3);
     }
 
     #[test]

@@ -15,8 +15,8 @@ use protocol::mqtt::names::DEFAULT_TOPIC;
 
 use crate::AdminError;
 use crate::broker_groups::broker_groups_with_masters;
-use crate::groups::{Groups, is_system_group, topic_lag};
-use crate::{format, tracks};
+use crate::format;
+use crate::groups::{Groups, is_system_group, requests, topic_lag};
 
 /// Why a consumer group cannot be changed or deleted.
 #[derive(Debug, thiserror::Error)]
@@ -135,7 +135,7 @@ async fn readers(
     queues: &BTreeMap<i32, TopicOffset>,
 ) -> Result<Vec<(String, TopicReader)>, RequestError> {
     let mut readers = Vec::new();
-    for group in tracks::groups_of(client, topic).await?.group_list {
+    for group in requests::groups_of(client, topic).await?.group_list {
         let reader = match reader(client, &group, topic, queues).await {
             Err(RequestError::Rejected { .. }) => TopicReader::default(),
             reader => reader?,

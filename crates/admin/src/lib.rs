@@ -10,8 +10,8 @@
 //! | [`topics`], [`system_topics`] | topics; detection of system topics |
 //! | [`groups`] | consumer groups: members, lag, offset reset |
 //! | [`guards`], [`owners`] | checks before destructive changes; what custom resources manage |
-//! | [`search`], [`tracks`], [`origin`], [`trace`] | message lookup, and what happened to a message |
-//! | [`resend_source`], [`resend_to_group`] | resending of a stored message |
+//! | [`search`], [`history`], [`trace`] | message lookup, and what happened to a message |
+//! | [`resend`], [`dead_letters`] | resending of a stored message; counts of dead letters |
 //! | [`transactions`] | open and discarded transactions |
 //! | [`mqtt`] | MQTT sessions and retained messages |
 //! | [`record`], [`format`] | the JSON form of a message; human-readable formatting |
@@ -21,27 +21,27 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod broker_groups;
+pub mod dead_letters;
 pub mod disks;
 mod error;
+mod extension;
 pub mod failovers;
 pub mod format;
 pub mod groups;
 pub mod guards;
 pub mod health;
+pub mod history;
 pub mod managed;
 pub mod mqtt;
-pub mod origin;
 pub mod owners;
 pub mod parallel;
 pub mod queue_reader;
 pub mod record;
-pub mod resend_source;
-pub mod resend_to_group;
+pub mod resend;
 pub mod search;
 pub mod system_topics;
 pub mod topics;
 pub mod trace;
-pub mod tracks;
 pub mod transactions;
 
 pub use error::AdminError;

@@ -20,8 +20,10 @@ use protocol::names::DLQ_PREFIX;
 use protocol::requests::{QueryMessage, ViewMessage};
 
 use crate::AdminError;
-use crate::broker_groups::broker_groups;
+use crate::broker_groups::{BrokerGroup, broker_groups};
 use crate::parallel::spawn_all;
+
+mod all_topics;
 
 /// Maximum number of messages that a broker returns for a key. It returns the newest.
 pub const MAX_RESULTS_PER_BROKER: usize = 32;
@@ -31,7 +33,7 @@ const MAX_KEY_WORDS: usize = 4;
 /// Message lookup across all broker groups of a cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Search {
-    connections: Connections,
+    routes: Routes,
     groups: Arc<[Group]>,
 }
 
@@ -64,6 +66,8 @@ pub enum SearchKey {
     WithRetries { id: String, group: String },
     /// A key set by the application, which several messages may share.
     Application(String),
+    /// A unique key or a key of the application. Brokers store both in one index.
+    Any(String),
 }
 
 /// Result of a lookup.
@@ -75,9 +79,28 @@ pub struct SearchResult {
     pub unreachable: Vec<UnreachableGroup>,
     /// Whether a broker reached its result limit and may have older matches.
     pub is_truncated: bool,
+    /// Whether a search of all topics has left out some that the user may not read.
+    pub has_denied_topics: bool,
 }
 
 impl SearchResult {
+    /// Returns whether the searched topics have no further matches.
+    pub fn is_complete(&self) -> bool {
+        self.unreachable.is_empty() && !self.is_truncated
+    }
+
+    fn merge(parts: Vec<SearchResult>) -> SearchResult {
+        let mut found = SearchResult::default();
+        for part in parts {
+            found.messages.extend(part.messages);
+            found.unreachable.extend(part.unreachable);
+            found.is_truncated |= part.is_truncated;
+            found.has_denied_topics |= part.has_denied_topics;
+        }
+        found.messages.sort_by_key(|message| (message.store_timestamp, message.log_offset));
+        found
+    }
+
     /// Returns the messages. Fails if there are none and a broker group, which may have some, did not respond.
     pub fn into_messages(self) -> Result<Vec<ReceivedMessage>, UnreachableGroup> {
         match self.unreachable.into_iter().next() {
@@ -103,19 +126,24 @@ impl Search {
     /// # Errors
     /// Also fails if there are no groups.
     pub async fn start(routes: &Routes) -> Result<Search, AdminError> {
-        let groups = broker_groups(routes).await?.into_iter().map(|group| Group {
+        Ok(Search::on(routes, broker_groups(routes).await?).await)
+    }
+
+    /// Connects to these broker groups.
+    pub async fn on(routes: &Routes, brokers: Vec<BrokerGroup>) -> Search {
+        let groups = brokers.into_iter().map(|group| Group {
             name: group.name,
             has_master: group.master.is_some(),
             addresses: group.read_endpoints.addresses(),
             read_endpoints: Mutex::new(group.read_endpoints),
         });
-        let search = Search { connections: routes.connections().clone(), groups: groups.collect() };
+        let search = Search { routes: routes.clone(), groups: groups.collect() };
         let connect = |index: usize| {
             let search = search.clone();
-            async move { search.groups[index].connect(&search.connections).await }
+            async move { search.groups[index].connect(search.routes.connections()).await }
         };
         spawn_all((0..search.groups.len()).map(connect)).await;
-        Ok(search)
+        search
     }
 
     /// Returns the groups that have no master.
@@ -125,7 +153,7 @@ impl Search {
 
     /// Returns whether requests are sent with a user's credentials.
     pub(crate) fn is_signed(&self) -> bool {
-        self.connections.signer().get().is_some()
+        self.routes.connections().signer().get().is_some()
     }
 
     /// Returns the addresses of all brokers.
@@ -140,14 +168,7 @@ impl Search {
             let (search, criteria) = (self.clone(), criteria.clone());
             async move { search.by_key_in(&search.groups[index], &criteria).await }
         };
-        let mut found = SearchResult::default();
-        for part in spawn_all((0..self.groups.len()).map(call)).await {
-            found.messages.extend(part.messages);
-            found.unreachable.extend(part.unreachable);
-            found.is_truncated |= part.is_truncated;
-        }
-        found.messages.sort_by_key(|message| (message.store_timestamp, message.log_offset));
-        found
+        SearchResult::merge(spawn_all((0..self.groups.len()).map(call)).await)
     }
 
     async fn by_key_in(&self, group: &Group, criteria: &KeyQuery) -> SearchResult {
@@ -174,15 +195,8 @@ impl Search {
         topic: &str,
         criteria: &KeyQuery,
     ) -> Result<Vec<ReceivedMessage>, RequestError> {
-        let keys = match &criteria.key {
-            SearchKey::Application(key) => {
-                let words = key.rsplit(' ').filter(|word| !word.is_empty()).take(MAX_KEY_WORDS);
-                words.map(|word| SearchKey::Application(word.to_owned())).collect()
-            }
-            key => vec![key.clone()],
-        };
         let mut messages = Vec::new();
-        for key in &keys {
+        for key in &criteria.key.words() {
             let header = &key.header(topic, &criteria.times);
             let records = self.call(group, |client| async move { query(&client, header).await }).await?;
             messages = read_records(&records, &group.name).messages;
@@ -195,14 +209,20 @@ impl Search {
 
     /// Finds messages by unique key or offset message id. A unique key also matches the message's delay, retry and
     /// dead-letter records.
-    pub async fn by_id(&self, id: &str, topics: Vec<String>) -> SearchResult {
+    pub async fn by_id(&self, id: &str, topic: Option<&str>) -> SearchResult {
         if let Some((address, offset)) = read_offset_msg_id(id) {
             let found = self.by_offset_id(address, offset).await;
             if !found.messages.is_empty() {
                 return found;
             }
         }
-        self.by_unique_key(id, topics).await
+        match topic {
+            Some(topic) => self.by_unique_key(id, vec![topic.to_owned()]).await,
+            None => {
+                self.in_all_topics(SearchKey::Message(id.to_owned()), 0..=i64::MAX, all_topics::MAX_RELATED)
+                    .await
+            }
+        }
     }
 
     /// Finds the records with this unique key, whenever they were stored.
@@ -273,7 +293,7 @@ impl Search {
         F: Future<Output = Result<T, RequestError>>,
     {
         let mut read_endpoints = group.read_endpoints.lock().clone();
-        let result = read_endpoints.call(&self.connections, call).await;
+        let result = read_endpoints.call(self.routes.connections(), call).await;
         *group.read_endpoints.lock() = read_endpoints;
         result
     }
@@ -294,12 +314,28 @@ impl Group {
 }
 
 impl SearchKey {
+    fn text(&self) -> &str {
+        match self {
+            SearchKey::Message(text)
+            | SearchKey::WithRetries { id: text, .. }
+            | SearchKey::Application(text)
+            | SearchKey::Any(text) => text,
+        }
+    }
+
+    /// Returns the keys under which brokers have indexed the matches.
+    fn words(&self) -> Vec<SearchKey> {
+        let (SearchKey::Application(key) | SearchKey::Any(key)) = self else { return vec![self.clone()] };
+        let words = key.rsplit(' ').filter(|word| !word.is_empty()).take(MAX_KEY_WORDS);
+        words.map(|word| SearchKey::Application(word.to_owned())).collect()
+    }
+
     /// Builds the request for the messages of a topic that have this key and a store time within `times`.
     pub fn header<'a>(&'a self, topic: &'a str, times: &RangeInclusive<i64>) -> QueryMessage<'a> {
         let (key, is_unique, retry_group) = match self {
             SearchKey::Message(id) => (id, true, None),
             SearchKey::WithRetries { id, group } => (id, true, Some(group.into())),
-            SearchKey::Application(key) => (key, false, None),
+            SearchKey::Application(key) | SearchKey::Any(key) => (key, false, None),
         };
         QueryMessage {
             topic: Cow::Borrowed(topic),
@@ -321,6 +357,7 @@ impl KeyQuery {
         let has_key = match &self.key {
             SearchKey::Message(id) | SearchKey::WithRetries { id, .. } => message.id == *id,
             SearchKey::Application(key) => message.has_key(key),
+            SearchKey::Any(key) => message.id == *key || message.has_key(key),
         };
         has_key && self.times.contains(&message.store_timestamp)
     }

@@ -17,6 +17,9 @@ use protocol::codes::ResponseCode;
 
 use crate::AdminError;
 use crate::broker_groups::broker_groups;
+use crate::parallel::try_pipelined;
+
+mod routes;
 
 /// Which masters an operation is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -113,9 +116,13 @@ impl Admin {
     /// Returns the config of each topic by broker group.
     pub async fn topic_configs(&self) -> Result<BTreeMap<String, BTreeMap<String, TopicConfig>>, AdminError> {
         let mut topics: BTreeMap<String, BTreeMap<String, TopicConfig>> = BTreeMap::new();
-        for broker in broker_groups(&self.routes).await? {
-            let request = |client| async move { replica::topics(&client).await };
-            let all = broker.call(self.routes.connections(), "read the topics' settings", request).await?;
+        let brokers = broker_groups(&self.routes).await?;
+        let request = |client| async move { replica::topics(&client).await };
+        let tables = try_pipelined(&brokers, async |broker| {
+            broker.call(self.routes.connections(), "read the topics' settings", request).await
+        });
+
+        for (broker, all) in brokers.iter().zip(tables.await?) {
             for (topic, config) in all.topic_config_table {
                 topics.entry(topic).or_default().insert(broker.name.clone(), config);
             }

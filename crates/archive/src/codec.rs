@@ -79,10 +79,15 @@ impl Codec {
             ));
         }
 
-        // Older releases took lines that end with a carriage return only for one key. It stays valid for reading.
-        let split = secrets.iter().flat_map(|line| line.split('\r')).map(str::trim);
-        let joined = secrets.iter().copied().filter(|line| line.contains('\r'));
-        let keys = split.filter(|secret| secret.chars().count() >= MIN_KEY_CHARS).chain(joined);
+        // Lines that end with a carriage return only are one key for older releases, which must be able to read what this
+        // one writes. So that key stays first, and its parts serve only for reading.
+        let parts = secrets
+            .iter()
+            .filter(|line| line.contains('\r'))
+            .flat_map(|line| line.split('\r'))
+            .map(str::trim);
+        let keys =
+            secrets.iter().copied().chain(parts.filter(|secret| secret.chars().count() >= MIN_KEY_CHARS));
         Ok(Codec { keys: keys.map(Key::derive).collect(), ignores_signatures: false })
     }
 
@@ -288,7 +293,7 @@ mod tests {
     fn carriage_returns_separate_keys_and_the_key_of_older_releases_stays() {
         let text = format!("{NEW}\r{OLD}");
         let older = Codec { keys: [Key::derive(&text)].into(), ignores_signatures: false };
-        assert_eq!(keyed(&text).key_ids(), [keyed(NEW), keyed(OLD), older].map(|codec| codec.key_ids()[0]));
+        assert_eq!(keyed(&text).key_ids(), [older, keyed(NEW), keyed(OLD)].map(|codec| codec.key_ids()[0]));
     }
 
     #[test]

@@ -7,7 +7,8 @@ use protocol::properties::names;
 use crate::message::{Message, ReceivedMessage, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const SYSTEM_PROPERTIES: [&str; 60] = [
+const SYSTEM_PROPERTIES: [&str; 61] = [
+    names::RESENT_AT,
     names::MOVED_FROM,
     names::TAGS,
     names::KEYS,
@@ -86,7 +87,7 @@ pub fn real_topic(stored: &ReceivedMessage) -> Option<&str> {
 }
 
 /// Returns the topic that a message was originally sent to, or `None` if a record in an internal topic does not name
-/// it. A retry or a dead letter can name any topic: call `admin::resend_source::verify` before sending there.
+/// it. A retry or a dead letter can name any topic: `admin::resend` verifies it before sending there.
 pub fn original_topic(stored: &ReceivedMessage) -> Option<&str> {
     let (real, group) = (real_topic(stored)?, stored.property(names::ORIGIN_GROUP));
     if !is_group_topic(real) {

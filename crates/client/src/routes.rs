@@ -176,7 +176,7 @@ impl Routes {
     pub async fn refresh(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
         let query = |client| async move { namesrv::topic_route(&client, topic).await };
         let response = self.call_name_server(query, |_| false).await;
-        let mut data = match response {
+        let data = match response {
             Err(RouteError::NoNameServer(error))
                 if error.response_code() == Some(ResponseCode::TOPIC_NOT_EXIST) =>
             {
@@ -185,16 +185,21 @@ impl Routes {
             }
             other => other?,
         };
-        if let Some(cluster) = &self.cluster {
-            data.broker_datas.retain(|broker| *broker.cluster == **cluster);
-        }
-        let route = Arc::new(Route::new(&data));
+        let route = self.to_route(data);
         let mut known = self.cache.lock();
         if known.len() >= MAX_ROUTES {
             known.clear();
         }
         known.insert(topic.to_owned(), CachedRoute { fetched_at: Instant::now(), route: route.clone() });
         Ok(route)
+    }
+
+    /// Converts a name server's response, without the brokers of other clusters.
+    pub fn to_route(&self, mut data: TopicRouteData) -> Arc<Route> {
+        if let Some(cluster) = &self.cluster {
+            data.broker_datas.retain(|broker| *broker.cluster == **cluster);
+        }
+        Arc::new(Route::new(&data))
     }
 
     /// Tries the name servers in order until one succeeds. A response that `is_empty` is returned only if no other

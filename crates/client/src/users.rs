@@ -147,3 +147,11 @@ async fn read<T: JsonBody>(call: Call<'_>, fields: &[(&str, &str)]) -> Result<Op
     let decode = || T::decode(&body).map_err(|_| call.unreadable("the body is not a valid user or ACL"));
     (!body.is_empty()).then(decode).transpose()
 }
+
+/// Returns whether an update changes a user.
+/// A password always counts as a change, because brokers may hide the current one.
+pub fn changes_user(update: &UserInfo, before: &UserInfo) -> bool {
+    update.password.is_some()
+        || (update.user_type.is_some() && update.user_type != before.user_type)
+        || (update.user_status.is_some() && update.user_status != before.user_status)
+}

@@ -2,6 +2,7 @@
 'use strict';
 
 const REFRESH_MS = 5000;
+const LOADING_REFRESH_MS = 400;
 const live = document.getElementById('live');
 let paused = false;
 
@@ -40,16 +41,18 @@ async function refresh() {
   }
 }
 
+const nextRefresh = () => (document.querySelector('[aria-busy]') ? LOADING_REFRESH_MS : REFRESH_MS);
+
 async function tick() {
   // A hidden tab is no viewer, and costs the brokers nothing.
   if (!paused && !document.hidden) await refresh();
-  setTimeout(tick, REFRESH_MS);
+  setTimeout(tick, nextRefresh());
 }
 
 if (live) {
   live.hidden = false;
   say('live');
-  setTimeout(tick, REFRESH_MS);
+  setTimeout(tick, nextRefresh());
   live.addEventListener('click', () => {
     paused = !paused;
     if (paused) say('paused');

@@ -28,6 +28,7 @@ mod mqtt;
 mod offsets;
 mod operator;
 pub mod owners;
+mod remedies;
 pub mod topics;
 pub mod users;
 
@@ -95,6 +96,8 @@ pub async fn preview(ctx: &RequestContext) -> Result<String> {
         "change-group" => groups::put(ctx, false).await,
         "delete-group" => groups::delete(ctx).await,
         "reset-offsets" => offsets::reset(ctx).await,
+        "skip-message" => remedies::skip_message(ctx).await,
+        "delete-offsets" => remedies::delete_offsets(ctx).await,
         "copy-offsets" => offsets::copy(ctx).await,
         "delete-mqtt-session" => mqtt::delete_session(ctx).await,
         "delete-retained" => mqtt::delete_retained(ctx).await,

@@ -41,6 +41,7 @@ pub struct RequestContext {
     pub from: IpAddr,
     /// The query, or the form of a POST.
     pub fields: Fields,
+    pub wants_json: bool,
     /// Errors for the data that could not be loaded, shown as a warning on the page.
     pub warnings: RefCell<BTreeSet<Text>>,
 }

@@ -8,7 +8,6 @@
 //! | `trusted_header.rs` | login through an authenticating proxy |
 //! | `reading.rs`, `reading/` | cluster queries, cached across viewers |
 //! | `history.rs` | the last hour of rates and lag |
-//! | `diagnosis.rs` | causes of consumer lag |
 //! | `topology.rs` | names of replicas, components besides brokers, failovers |
 //! | `pages/` | one file per page |
 //! | `changes.rs`, `changes/` | previewing and applying changes |
@@ -23,7 +22,6 @@
 
 mod changes;
 mod context;
-mod diagnosis;
 mod export;
 mod history;
 pub mod kubernetes;

@@ -13,6 +13,7 @@ mod group_settings;
 pub mod groups;
 pub mod login;
 pub mod message;
+mod message_history;
 pub mod messages;
 pub mod mqtt;
 pub mod overview;

@@ -19,6 +19,7 @@ use crate::options::FindLocal;
 use crate::problem::{Problem, Result};
 use crate::text::t;
 
+pub mod backlog;
 pub mod brokers;
 pub mod browse;
 mod cache;
@@ -29,7 +30,6 @@ pub mod groups;
 pub mod messages;
 pub mod mqtt;
 pub mod pending;
-mod rates;
 mod scan;
 pub mod topics;
 mod trace;
@@ -51,6 +51,7 @@ pub struct Reader {
     /// Whether pages also show the operator's assessment of the cluster.
     has_operator: bool,
     cache: cache::Cache,
+    latest_backlog: backlog::LatestBacklog,
     permits: Rc<Semaphore>,
     own_permits: Semaphore,
     /// Serializes queries that are relayed to consumers. A Java client can stall if it is queried about several groups
@@ -76,6 +77,7 @@ impl Reader {
             find_local,
             has_operator,
             cache: Default::default(),
+            latest_backlog: Default::default(),
             permits: Rc::new(Semaphore::new(MAX_CONCURRENT_QUERIES)),
             own_permits: Semaphore::new(MAX_CONCURRENT_QUERIES),
             membership: Rc::default(),
@@ -107,6 +109,7 @@ impl Reader {
     /// Frees the results that have expired.
     pub fn expire(&self) {
         self.cache.expire();
+        self.latest_backlog.expire();
     }
 
     pub async fn cluster(&self) -> Result<Rc<Cluster>> {

@@ -167,6 +167,7 @@ impl Exchange<'_> {
                         session,
                         from: self.from,
                         fields,
+                        wants_json: self.wants_json(),
                         warnings: Default::default(),
                     })
                     .await)

@@ -12,7 +12,9 @@ use serde::{Serialize, Serializer};
 use crate::language::Language;
 
 mod errors;
+mod groups;
 mod health;
+mod messages;
 pub mod template;
 
 /// Builds a [`Text`] from an English and a Chinese format string, which capture variables as `format!` does. Further

@@ -318,7 +318,8 @@ impl MasterState {
         }
 
         // A consumer that ran only briefly has a start time but no offsets.
-        let started = replica::subscriptions(&self.client).await?.unwrap_or_default().into_keys();
+        let subscriptions = replica::subscriptions(&self.client).await?.unwrap_or_default();
+        let started = subscriptions.into_iter().filter(|(_, it)| !it.has_only_history()).map(|(key, _)| key);
         let is_application =
             |key: &String| key.split_once('@').is_some_and(|(_, group)| !is_system_group(group));
         let started = started.filter(is_application).map(|key| (key, BTreeMap::new()));

@@ -114,7 +114,8 @@ pub(crate) async fn take_snapshot(
     }
     snapshot.offsets = offsets.swap_remove(0);
     // A consumer that ran only briefly has a start time but no offsets.
-    let subscriptions = replica::subscriptions(&master).await?.unwrap_or_default();
+    let mut subscriptions = replica::subscriptions(&master).await?.unwrap_or_default();
+    subscriptions.retain(|_, subscription| !subscription.has_only_history());
     for (topic, group) in subscriptions.keys().filter_map(|key| key.split_once('@')) {
         snapshot.add_reader(topic, group);
     }

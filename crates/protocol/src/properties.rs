@@ -56,6 +56,8 @@ pub mod names {
     /// A Gantry extension on a dead letter that was moved to another broker group: its topic, a space, and the id that
     /// its resent copy had on the first one.
     pub const MOVED_FROM: &str = "__MOVED_FROM";
+    /// Gantry extension: when an administrator resent the message to one consumer group, in Unix ms.
+    pub const RESENT_AT: &str = "__RESENT_AT";
     pub const PRIORITY: &str = "_SYS_MSG_PRIORITY_";
 }
 

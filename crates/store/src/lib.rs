@@ -61,6 +61,7 @@ pub use damage::Unreadable;
 pub use epochs::{Epoch, EpochError, Epochs};
 pub use index::queue::{Entry, Queue};
 pub use log::error::ReadError;
+pub use log::find::{FoundRecords, KeySearch};
 pub use log::follow::AppendLogError;
 pub use log::lock_times::TailLockTimes;
 pub use log::range::LogRead;

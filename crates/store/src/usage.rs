@@ -10,7 +10,6 @@ use protocol::bodies::disk_usage::{DiskUsage, LogMark, Volume};
 use crate::checksums;
 use crate::disk::Space;
 use crate::index::sealed;
-use crate::retention::Keep;
 use crate::store::Store;
 
 /// An hour of passes, which are 10 s apart.
@@ -39,7 +38,8 @@ impl Store {
         let reported = sealed.chunks(sealed.len().div_ceil(MAX_SEGMENTS).max(1)).filter_map(<[_]>::last);
         let recent_ends = Vec::from(self.recent_ends.lock().0.clone());
         let policy = self.retention.lock().clone();
-        let deletes_unexpired = policy.deletes_unexpired && *self.keep.lock() != Keep::Unexpired;
+        // A master keeps unexpired messages only while a slave has room, and equal disks fill together.
+        let deletes_unexpired = policy.deletes_unexpired;
 
         Ok(DiskUsage {
             now_ms,

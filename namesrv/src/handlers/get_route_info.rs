@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use protocol::bodies::route::TopicRouteData;
+use protocol::bodies::route::{MAX_ROUTES_PER_REQUEST, RouteList, TopicRouteData};
 use protocol::header::{Header, language_name};
 use protocol::json::Dialect;
 use protocol::requests::GetRouteInfo;
@@ -54,6 +54,46 @@ pub fn handle(
     }
     let standard = header.version >= STANDARD_JSON_SINCE || request.accept_standard_json_only;
     Ok((route, if standard { Dialect::Standard } else { Dialect::Java }))
+}
+
+/// Returns the routes of the topics that `names` lists (GET_ROUTES).
+pub fn handle_many(
+    server: &NameServer,
+    listener: Option<&str>,
+    names: &[u8],
+    header: &Header<'_>,
+    now: Instant,
+) -> Result<RouteList, ResponseError> {
+    /// Bounds the size of a response, and the search for an equal route.
+    const MAX_DISTINCT_ROUTES: usize = 128;
+
+    let mut list = RouteList::default();
+    for topic in String::from_utf8_lossy(names).lines().take(MAX_ROUTES_PER_REQUEST) {
+        let request = GetRouteInfo {
+            topic: topic.into(),
+            accept_standard_json_only: true,
+            zone_mode: None,
+            zone_name: None,
+        };
+        let route = match handle(server, listener, &request, header, now) {
+            Ok((route, _)) => route,
+            Err(ResponseError::TopicUnknown(_) | ResponseError::TopicNotKnownYet(_)) => {
+                list.indexes.push(None);
+                continue;
+            }
+            Err(error) => return Err(error),
+        };
+
+        let index = list.routes.iter().position(|known| *known == route).unwrap_or(list.routes.len());
+        if index == MAX_DISTINCT_ROUTES {
+            break;
+        }
+        if index == list.routes.len() {
+            list.routes.push(route);
+        }
+        list.indexes.push(Some(index));
+    }
+    Ok(list)
 }
 
 /// Returns a topic's order configuration from the KV table, if it is in effect. It replaces the topic's queue list.

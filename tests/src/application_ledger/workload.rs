@@ -43,13 +43,7 @@ pub struct Workload {
 /// Returns the command that runs the application on this machine. Each producer sends one message per `interval` on
 /// average. The clients write their logs into `dir`.
 pub fn local_command(addresses: &Addresses, interval: Duration, dir: &Path) -> Command {
-    let suite = built_suite("ledger");
-    let log_properties = ["user.home", "rocketmq.client.logRoot", "rocketmq.log.root"];
-
-    let mut command = Command::new("java");
-    command.args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Drocketmq.log.level=WARN"]);
-    command.args(log_properties.map(|name| format!("-D{name}={}", dir.join("clients").display())));
-    command.args(["-cp", &format!("{suite}/classes:{suite}/lib/*"), "ledger.Main"]);
+    let mut command = crate::java::application(&built_suite("ledger"), "ledger.Main", &dir.join("clients"));
     command.args([&addresses.name_servers, &addresses.proxy, &interval.as_millis().to_string()]);
     command
 }

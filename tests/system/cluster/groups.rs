@@ -13,6 +13,7 @@ use proxy::v2::receive_message_response::Content;
 use proxy::v2::*;
 use serde_json::{Value, json};
 use testkit::wait::until;
+use tests::cli::Cli;
 use tests::cluster::Cluster;
 use tests::connection::Connection;
 use tests::consumer::commit;

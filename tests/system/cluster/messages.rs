@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
 use protocol::codes::{RequestCode, ResponseCode};
@@ -13,8 +13,8 @@ use protocol::requests::{Fields, NoFields};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use testkit::wait::until;
+use tests::cli::Cli;
 use tests::cluster::Cluster;
-use tests::command::gantry;
 use tests::connection::Connection;
 use tests::consumer::commit;
 use tests::ledger::pull;
@@ -25,48 +25,18 @@ const GROUP: &str = "billing";
 /// Runs CLI commands against a cluster.
 pub struct ClusterCli(pub Cluster);
 
+impl Cli for ClusterCli {
+    fn name_servers(&self) -> String {
+        [0, 1].map(|index| self.0.name_server(index)).join(";")
+    }
+}
+
 impl ClusterCli {
     fn start(name: &str) -> ClusterCli {
         let options = Options { name_servers: 2, groups: 2, replicas: 2, ..Options::default() };
         let cli = ClusterCli(Cluster::start(name, &options));
         cli.wait_until_healthy();
         cli
-    }
-
-    fn command(&self, line: &str) -> Command {
-        let name_servers = [0, 1].map(|index| self.0.name_server(index)).join(";");
-        let mut command = Command::new(gantry());
-        command.args(line.split(' ')).env("NAMESRV_ADDR", name_servers).stdin(Stdio::null());
-        command
-    }
-
-    /// Returns the exit status and what was written to standard output and standard error.
-    pub fn run(&self, line: &str) -> (i32, String, String) {
-        let output = self.command(line).output().expect("gantry runs");
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
-    }
-
-    pub fn run_ok(&self, line: &str) -> String {
-        let (status, stdout, stderr) = self.run(line);
-        assert_eq!(status, 0, "gantry {line}: {stdout}{stderr}");
-        stdout
-    }
-
-    pub fn json(&self, line: &str) -> Vec<Value> {
-        let stdout = self.run_ok(&format!("{line} --output json"));
-        stdout.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
-    }
-
-    /// Runs a command that must fail and returns its standard error.
-    fn run_failing(&self, line: &str) -> String {
-        let (status, _, stderr) = self.run(line);
-        assert_eq!(status, 1, "gantry {line}: {stderr}");
-        stderr
-    }
-
-    pub fn wait_until_healthy(&self) {
-        until("all brokers to be there and in sync", || (self.run("status").0 == 0).then_some(()));
     }
 
     /// Kills a member and keeps `gantry up` from restarting it while `then` runs.
@@ -188,7 +158,10 @@ fn message_can_be_found_traced_and_resent_with_any_member_down() {
 fn check_timers(cli: &ClusterCli) {
     let sent = cli.json("produce orders --delay 30d");
     let shown = cli.run_ok(&format!("message show {}", sent[0]["id"].as_str().expect("an id")));
-    assert!(shown.contains("parked until ") && shown.contains("then delivered in topic orders"), "{shown}");
+    assert!(
+        shown.contains("parked until ") && shown.contains("for topic orders\noutcome     pending"),
+        "{shown}"
+    );
     assert!(cli.run_failing("produce orders --deliver-at 2999-01-01").contains("timerMaxDelaySec"));
 }
 
@@ -227,12 +200,16 @@ fn check_consumer_states(cli: &ClusterCli, id: &str, message: &Value) {
     let other_tag = cli.consumer(&addr, "orders", "old");
     becomes("filtered", 0);
     drop(other_tag);
-    until("the broker to notice the disconnect", || states().is_empty().then_some(()));
+    becomes("not_online", 0);
+    // Otherwise the broker would remember the other tag.
+    cli.run_ok(&format!("group delete {GROUP}"));
+    assert_eq!(states(), Vec::<Value>::new());
     let online = cli.consumer(&addr, "orders", "new");
     becomes("not_yet", 0);
     commit(&mut broker, GROUP, "orders", 0, 0).expect("the broker answers");
     drop(online);
     becomes("not_online", 0);
+    pull(&mut broker, GROUP, "orders", 0, 0, 0).expect("the broker answers");
     commit(&mut broker, GROUP, "orders", 0, 1).expect("the broker answers");
     becomes("consumed", 0);
     let log_offset = message["log_offset"].as_i64().expect("a position");

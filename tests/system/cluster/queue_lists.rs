@@ -5,6 +5,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use testkit::wait::until;
+use tests::cli::Cli;
 use tests::cluster::Cluster;
 use tests::connection::{Connection, Response};
 use tests::consumer::commit;

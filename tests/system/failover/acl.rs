@@ -25,7 +25,9 @@ use tests::{ledger, pending_messages, replies, requests};
 const PASSWORD_MARKER: &str = "s3cr3t";
 const DENIED: ResponseCode = ResponseCode::NO_PERMISSION;
 /// Request codes that name servers serve without authentication.
-const PUBLIC: [i32; 12] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901, 19073];
+const PUBLIC: [i32; 13] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901, 19073, 19117];
+/// Any user may send these to a broker, which leaves out what the user may not see.
+const FILTERED: [Code; 2] = [Code::FIND_MESSAGES, Code::LIST_DEAD_LETTER_TOPICS];
 /// File name prefixes for the name server, the controllers and the brokers.
 const ROLES: [&str; 3] = ["names", "controllers", "brokers"];
 
@@ -103,6 +105,12 @@ fn unauthorized_requests_are_rejected_at_every_port_and_change_nothing() {
                 let what = format!("{code} to {addr} as {caller:?}: {response:?}");
                 if public.contains(code) {
                     assert_ne!(response.code, DENIED, "{what}");
+                } else if FILTERED.contains(&Code(*code)) && response.code == ResponseCode::SUCCESS {
+                    let is_nobody = caller.as_ref().is_some_and(|caller| caller.user == "nobody");
+                    assert!(
+                        is_nobody && !String::from_utf8_lossy(&response.body).contains("Broken"),
+                        "{what}"
+                    );
                 } else if (*code, response.code) != (105, ResponseCode::REQUEST_CODE_NOT_SUPPORTED) {
                     assert!(response.code == DENIED && response.remark.starts_with(remark), "{what}");
                 }
@@ -623,6 +631,8 @@ fn sample<'a>(code: i32, id: &'a str, offset: &'a str) -> (Vec<(&'a str, &'a str
     fields.extend([
         ("tranStateTableOffset", "0"),
         ("commitOrRollback", "8"),
+        ("before", "9223372036854775807"),
+        ("newId", id),
         ("username", "nobody"),
         ("subject", "User:nobody"),
     ]);

@@ -146,7 +146,8 @@ impl Attempt<'_> {
             body = out.len();
         };
         let read = self.reader.read_after(header, &query, entries, out)?;
-        let Read::Records(Records { count: count @ 1.., .. }) = read else { return Ok(read) };
+        let Read::Records(Records { count: count @ 1.., next, .. }) = read else { return Ok(read) };
+        pull.reader.iter().for_each(|reader| reader.advance(next));
 
         if let Some(meter) = &pull.meter {
             meter.charge(Rate::ReceiveBytes, (out.len() - body) as u64, Instant::now());
@@ -223,6 +224,15 @@ impl Attempt<'_> {
             Action::Redirect => (ResponseCode::PULL_RETRY_IMMEDIATELY, self.pull.offset as u64),
             Action::Respond(code, next) => (code, next),
         };
+
+        // The other codes move a consumer without looking at the messages in between.
+        let has_scanned = matches!(
+            action,
+            Action::Respond(ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY, _)
+        );
+        if let Some(reader) = self.pull.reader.as_ref().filter(|_| has_scanned) {
+            reader.advance(next.min(self.reader.max));
+        }
 
         self.broker.rates.missed.fetch_add(1, Ordering::Relaxed);
         if !self.caller.oneway {

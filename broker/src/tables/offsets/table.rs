@@ -82,6 +82,13 @@ impl Table {
         paired_with(&self.by_group, group)
     }
 
+    /// Returns all groups, sorted.
+    pub fn groups(&self) -> Vec<String> {
+        let mut groups = Vec::from_iter(self.by_group.iter().map(|(group, _)| &**group));
+        groups.dedup();
+        groups.into_iter().map(str::to_owned).collect()
+    }
+
     /// Returns the groups of a topic, sorted.
     pub fn groups_of<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
         paired_with(&self.by_topic, topic)

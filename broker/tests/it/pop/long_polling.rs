@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use broker::connection::response::HandlerResult;
 use broker::connection::session::{BrokerService, BrokerSession};
+use broker::handlers::resend;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;
@@ -142,9 +144,10 @@ fn empty_pop_gets_a_specific_response_code() {
 fn read_only_master_rejects_a_resend_with_the_remedy() {
     let fixture = Fixture::empty(&[("brokerPermission", "4")]);
     let request = ResendDeadLetter { group: "G".into(), offset: 0, new_id: "id".into(), dry_run: false };
-    let error = broker::handlers::resend_dead_letter::resend(&fixture.broker, &request, false).err().unwrap();
+    let result = resend::resend(&fixture.broker, &request, resend::Kind::DeadLetter, false);
+    let Ok(HandlerResult::Ready(error)) = result else { panic!("no response") };
     assert_eq!(error.code, ResponseCode::ILLEGAL_OPERATION);
-    assert!(error.remark.ends_with("is read-only; resend to all groups"), "{error:?}");
+    assert!(error.remark.unwrap().ends_with("is read-only; resend to all groups"));
 }
 
 #[test]

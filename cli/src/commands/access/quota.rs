@@ -1,5 +1,7 @@
 //! `gantry access quota`: shows and changes the quotas of one user.
 
+use std::cell::Cell;
+
 use admin::broker_groups::broker_groups;
 use clap::Args;
 use client::broker::TIMEOUT;
@@ -11,8 +13,8 @@ use planner::documents::QuotaSupport;
 use protocol::bodies::acl::{SUPER, UserInfo};
 use serde_json::json;
 
-use super::Subject;
 use super::list::gather;
+use super::{Effect, Subject};
 use crate::confirm::Confirm;
 use crate::output::{self, Format};
 use crate::table::table;
@@ -97,15 +99,23 @@ async fn set(subject: &Subject<'_>, arguments: &Arguments) -> anyhow::Result<()>
         }
     }
     subject.confirm(arguments.confirm, "Change", None).await?;
+
+    let effect = Cell::new(Effect::Unchanged);
     let on = subject.apply_on_masters(async |client| {
         let Some(user) = users::get_user(client, name, TIMEOUT).await? else { return Ok(false) };
-        let quotas = Some(quotas::to_wire(&arguments.applied_to(&quotas::of_user(&user))));
+        let before = quotas::of_user(&user);
+        let after = arguments.applied_to(&before);
+        if after != before {
+            effect.set(Effect::Applied);
+        }
+
+        let quotas = Some(quotas::to_wire(&after));
         let update = UserInfo { username: user.username, quotas, ..UserInfo::default() };
         users::update_user(client, &update, TIMEOUT).await.map(|()| true)
     });
     let on = on.await?;
     anyhow::ensure!(!on.is_empty(), "there is no user {name}; gantry access users lists them");
-    subject.print_result("quotas set", &on, None)?;
+    subject.print_result(effect.get(), "quotas set", &on, None)?;
     // A forgotten unit all but stops the user, so show what is now in effect.
     if subject.format == Format::Text { show(subject).await } else { Ok(()) }
 }

@@ -1,29 +1,24 @@
 //! `gantry dead-letters resend`: resends dead letters in small batches, so that it can be interrupted between them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use admin::broker_groups::{BrokerGroup, broker_groups};
-use admin::parallel::spawn_all;
-use admin::resend_source::{unverified, verify};
-use admin::resend_to_group::{ResendError, resend_to_group};
-use admin::search::{Search, UnreachableGroup};
+use admin::parallel::pipelined;
+use admin::resend::{Destination, Prepared, Refusal, ResendError, Resender};
+use admin::search::Search;
 use anyhow::Context;
 use clap::Args;
-use client::message::{ReceivedMessage, WRONG_CHECKSUM};
-use client::producer::{Producer, ProducerOptions, Receipt, SendError};
-use client::resend::{copy_id, original_topic, to_new_message};
+use client::message::ReceivedMessage;
+use client::resend::{copy_id, original_topic};
 use client::routes::Routes;
 use indicatif::{ProgressBar, ProgressStyle};
 use protocol::names::dlq_topic;
-use protocol::requests::ResendDeadLetter;
 use serde_json::json;
 
-use super::copies::were_resent;
-use super::{CONCURRENCY, group_name, open};
-use crate::commands::message::{PRODUCER_GROUP, Targets};
-use crate::exit::format_error;
+use super::{CONCURRENCY, group_name, open, were_resent};
+use crate::commands::message::resend::{PRODUCER_GROUP, other_receivers, warn_if_not_durable};
+use crate::confirm::Confirm;
 use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
 use crate::scan::Scan;
@@ -54,6 +49,8 @@ pub struct Resend {
     /// Shows what would be sent, and sends nothing
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    confirm: Confirm,
 }
 
 /// Source of the dead letters to resend.
@@ -90,17 +87,16 @@ struct Totals {
 
 impl Resend {
     pub async fn run(&self, routes: &Routes, format: Format) -> anyhow::Result<()> {
-        let search = Search::start(routes).await?;
-        let mut letters = self.letters(routes, &search).await?;
+        let resender = Resender::start(routes, PRODUCER_GROUP).await?;
+        let mut letters = self.letters(routes, &resender.search).await?;
         warn_without_master(routes.get(&dlq_topic(&self.group)).await?.without_master());
-        let options = ProducerOptions { group: PRODUCER_GROUP.to_owned(), ..ProducerOptions::default() };
+        if !self.group_only && !self.dry_run {
+            self.confirm_duplicates(routes, &resender).await?;
+        }
+
         let run = Run {
             arguments: self,
-            targets: Targets::start(routes).await?,
-            producer: Producer::new(routes.clone(), options),
-            search,
-            routes,
-            brokers: broker_groups(routes).await?,
+            resender,
             lines: format == Format::Json || letters.left() <= MAX_LINES,
             format,
         };
@@ -137,6 +133,38 @@ impl Resend {
         }
     }
 
+    /// Names the other consumer groups that would receive the copies, and asks on a terminal.
+    async fn confirm_duplicates(&self, routes: &Routes, resender: &Resender) -> anyhow::Result<()> {
+        let mut letters = self.letters(routes, &resender.search).await?;
+        let progress = progress(letters.left(), letters.left() <= MAX_LINES);
+        let mut topics = BTreeSet::new();
+        // The resend itself reports dead letters that cannot be read.
+        while let Some(batch) = letters.next().await.ok().filter(|batch| !batch.is_empty()) {
+            topics.extend(batch.iter().filter_map(original_topic).map(str::to_owned));
+            progress.inc(batch.len() as u64);
+        }
+        progress.finish_and_clear();
+
+        let group = &self.group;
+        let others =
+            pipelined(&topics, async |topic| other_receivers(resender, topic, Some(group)).await).await;
+        let warnings = others
+            .into_iter()
+            .flatten()
+            .map(|others| format!("{others}; --group-only resends to {group} alone"));
+        self.confirm.ask_if_any("Resend to all consumer groups", &Vec::from_iter(warnings)).await
+    }
+
+    fn destination<'a>(&'a self, letter: &'a ReceivedMessage) -> Destination<'a> {
+        match original_topic(letter) {
+            _ if self.group_only => Destination::Group(&self.group),
+            Some(topic) if self.trust_topic.iter().any(|trusted| trusted == topic) => {
+                Destination::Topic(topic)
+            }
+            _ => Destination::OriginalTopic,
+        }
+    }
+
     async fn letters(&self, routes: &Routes, search: &Search) -> anyhow::Result<Letters> {
         let group = &self.group;
         let all = open(routes, group).await?;
@@ -145,7 +173,7 @@ impl Resend {
         }
         let mut chosen = Vec::new();
         for id in &self.ids {
-            let mut found = search.by_id(id, vec![dlq_topic(group)]).await;
+            let mut found = search.by_id(id, Some(&dlq_topic(group))).await;
             found.messages.retain(|message| message.topic == dlq_topic(group));
             let found = found.into_messages()?;
             if found.is_empty() {
@@ -206,11 +234,7 @@ impl Totals {
 
 struct Run<'a> {
     arguments: &'a Resend,
-    targets: Targets,
-    producer: Producer,
-    search: Search,
-    routes: &'a Routes,
-    brokers: Vec<BrokerGroup>,
+    resender: Resender,
     /// Whether to print one line per dead letter.
     lines: bool,
     format: Format,
@@ -224,103 +248,71 @@ impl Run<'_> {
         quota: u64,
         totals: &mut Totals,
     ) -> anyhow::Result<()> {
+        let Run { arguments, resender, .. } = self;
+        let were_resent = were_resent(&resender.search, &letters).await;
+        let prepared =
+            pipelined(&letters, async |letter| resender.prepare(letter, arguments.destination(letter)).await)
+                .await;
+
         let mut to_send = Vec::new();
-        let sources = spawn_all(letters.iter().map(|letter| self.source(letter))).await;
-        for ((letter, source), sent) in
-            letters.iter().zip(sources).zip(were_resent(&self.search, &letters).await)
-        {
-            if sent.context("cannot determine whether a dead letter was already resent")? {
+        for ((letter, was_resent), prepared) in letters.iter().zip(were_resent).zip(prepared) {
+            if was_resent.context("cannot determine whether a dead letter was already resent")? {
                 totals.sent_before += 1;
                 self.print_result(letter, "sent_before", None)?;
-            } else if let Err(why) = self.check(letter).await {
-                self.skip(letter, format_error(&why), totals)?;
-            } else if self.arguments.group_only {
-                // One at a time, so that an orderly group gets them in their original order.
-                if totals.sent() < self.arguments.limit.unwrap_or(u64::MAX) {
-                    self.send_to_group(letter, totals).await?;
-                }
-            } else if (to_send.len() as u64) < quota {
-                match source.context("cannot look up the original of a dead letter")? {
-                    Some(source) => to_send.push((letter, source)),
-                    None => {
-                        let topic = original_topic(letter).unwrap_or_default();
-                        let remedy =
-                            format!("use --group-only, or --trust-topic {topic} if it belongs there");
-                        self.skip(letter, format!("{}; {remedy}", unverified(topic)), totals)?;
-                    }
-                }
+                continue;
+            }
+            match prepared {
+                Ok(prepared) if (to_send.len() as u64) < quota => to_send.push((letter, prepared)),
+                Ok(_) => {}
+                Err(error) => self.record(letter, Err(error), totals)?,
             }
         }
-        if self.arguments.dry_run {
-            to_send.iter().for_each(|(letter, _)| totals.add(letter));
-            return to_send
-                .iter()
-                .try_for_each(|(letter, _)| Ok(self.print_result(letter, "would_be_sent", None)?));
-        }
-        let results = spawn_all(to_send.iter().map(|(letter, source)| self.send(letter, source))).await;
-        let mut failed = None;
-        for ((letter, _), result) in to_send.into_iter().zip(results) {
-            match result {
-                Ok(_) => {
-                    totals.add(letter);
-                    self.print_result(letter, "sent", None)?;
-                }
-                Err(error) => failed = failed.or(Some(error)),
-            }
-        }
-        failed.map_or(Ok(()), |error| Err(error.into()))
-    }
 
-    async fn send_to_group(&self, letter: &ReceivedMessage, totals: &mut Totals) -> anyhow::Result<()> {
-        let request = ResendDeadLetter {
-            group: self.arguments.group.as_str().into(),
-            offset: letter.log_offset,
-            new_id: copy_id(letter).into(),
-            dry_run: self.arguments.dry_run,
-        };
-        match resend_to_group(self.routes.connections(), &self.brokers, &letter.broker_name, &request).await {
-            Ok(()) => {
-                totals.add(letter);
-                Ok(self.print_result(letter, if request.dry_run { "would_be_sent" } else { "sent" }, None)?)
+        // One at a time for a single group, so that an orderly one gets them in their original order.
+        for some in to_send.chunks(if arguments.group_only { 1 } else { CONCURRENCY }) {
+            let results = pipelined(some, async |(_, prepared)| self.send(prepared).await).await;
+            let mut first_failure = Ok(());
+            for ((letter, _), result) in some.iter().zip(results) {
+                first_failure = first_failure.and(self.record(letter, result, totals));
             }
-            Err(ResendError::Undeliverable(why)) => Ok(self.skip(letter, why, totals)?),
-            Err(ResendError::Failed(error)) => Err(error.into()),
+            first_failure?;
         }
-    }
-
-    fn skip(&self, letter: &ReceivedMessage, why: String, totals: &mut Totals) -> std::io::Result<()> {
-        self.print_result(letter, "cannot_be_sent", Some(&why))?;
-        *totals.skipped.entry(why).or_default() += 1;
         Ok(())
     }
 
-    async fn check(&self, letter: &ReceivedMessage) -> anyhow::Result<()> {
-        let topic = original_topic(letter).context("it does not say which topic it was sent to")?;
-        if letter.damage == Some(WRONG_CHECKSUM) {
-            anyhow::bail!("it is not what was sent, {WRONG_CHECKSUM}");
+    async fn send(&self, prepared: &Prepared<'_>) -> Result<(), ResendError> {
+        if !self.arguments.dry_run {
+            self.resender.send(prepared).await?.iter().for_each(warn_if_not_durable);
         }
-        self.targets.check(topic).await
+        Ok(())
     }
 
-    /// Returns the message whose content is sent for a dead letter, or `None` if its topic cannot be verified.
-    fn source(
+    /// Counts and prints a result. Fails if the following dead letters should not be tried.
+    fn record(
         &self,
         letter: &ReceivedMessage,
-    ) -> impl Future<Output = Result<Option<ReceivedMessage>, UnreachableGroup>> + use<> {
-        let topic = original_topic(letter).unwrap_or_default().to_owned();
-        let is_trusted = self.arguments.group_only || self.arguments.trust_topic.contains(&topic);
-        let (search, letter) = (self.search.clone(), letter.clone());
-        async move { if is_trusted { Ok(Some(letter)) } else { verify(&search, &letter, &topic).await } }
-    }
+        result: Result<(), ResendError>,
+        totals: &mut Totals,
+    ) -> anyhow::Result<()> {
+        let why = match result {
+            Ok(()) => {
+                totals.add(letter);
+                return Ok(self.print_result(
+                    letter,
+                    if self.arguments.dry_run { "would_be_sent" } else { "sent" },
+                    None,
+                )?);
+            }
+            Err(ResendError::Refused(ref why @ Refusal::NoOriginal(ref topic))) => {
+                format!("{why}; use --group-only, or --trust-topic {topic} if it belongs there")
+            }
+            Err(ResendError::Refused(why)) => why.to_string(),
+            Err(error) => return Err(error.into()),
+        };
 
-    fn send(
-        &self,
-        letter: &ReceivedMessage,
-        source: &ReceivedMessage,
-    ) -> impl Future<Output = Result<Receipt, SendError>> + use<> {
-        let message = to_new_message(source, original_topic(letter).unwrap_or_default());
-        let (producer, id) = (self.producer.clone(), copy_id(letter));
-        async move { producer.send_as(id, &message).await }
+        self.print_result(letter, "cannot_be_sent", Some(&why))?;
+        *totals.skipped.entry(why).or_default() += 1;
+        Ok(())
     }
 
     fn print_result(&self, letter: &ReceivedMessage, result: &str, why: Option<&str>) -> std::io::Result<()> {
@@ -378,6 +370,7 @@ mod tests {
             group_only: false,
             trust_topic: Vec::new(),
             dry_run,
+            confirm: Confirm::default(),
         };
         let counted = |entries: &[(&str, u64)]| -> BTreeMap<String, u64> {
             entries.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()

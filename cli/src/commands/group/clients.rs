@@ -20,12 +20,15 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
                 "group": group, "client": member.id, "addresses": member.addresses, "language": member.language,
                 "version": version(member.version), "subscriptions": member.running_info.as_ref().map(|info| &info.subscriptions),
                 "queues": member.running_info.as_ref().map(|info| info.queues.len()),
+                "rate": member.running_info.as_ref().and_then(|info| info.consumed_per_second),
+                "failed_rate": member.running_info.as_ref().and_then(|info| info.failed_per_second),
+                "processing_ms": member.running_info.as_ref().and_then(|info| info.processing_ms),
             }))
         })?,
         Format::Text => {
             output::line(&summary_line(&members))?;
             if !members.members.is_empty() {
-                let header = ["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES"];
+                let header = ["CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "SUBSCRIPTIONS", "QUEUES", "OK/S", "FAILED/S", "MS/CALL"];
                 table(header, 5).add_rows(members.members.iter().map(row)).print()?;
             }
         }
@@ -54,13 +57,17 @@ pub fn summary_line(members: &Members) -> String {
     }
 }
 
-fn row(member: &Member) -> [String; 6] {
+fn row(member: &Member) -> [String; 9] {
     let unknown = || "-".to_owned();
     let subscriptions = |info: &RunningInfo| {
         let subscriptions =
             info.subscriptions.iter().map(|(topic, expression)| format!("{topic}: {expression}"));
         subscriptions.collect::<Vec<_>>().join("; ")
     };
+    let figure = |read: fn(&RunningInfo) -> Option<f64>| {
+        member.running_info.as_ref().and_then(read).map_or_else(unknown, |value| format!("{value:.1}"))
+    };
+
     [
         member.id.clone(),
         member.addresses.first().cloned().unwrap_or_default(),
@@ -68,6 +75,9 @@ fn row(member: &Member) -> [String; 6] {
         version(member.version),
         member.running_info.as_ref().map_or_else(unknown, subscriptions),
         member.running_info.as_ref().map_or_else(unknown, |info| info.queues.len().to_string()),
+        figure(|info| info.consumed_per_second),
+        figure(|info| info.failed_per_second),
+        figure(|info| info.processing_ms),
     ]
 }
 

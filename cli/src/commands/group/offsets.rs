@@ -2,7 +2,7 @@
 
 use admin::format::count;
 use admin::groups::Groups;
-use admin::groups::reset::{Plan, ResetError, ResetRequest, ResetTarget};
+use admin::groups::reset::{OffsetChange, Plan, ResetError, ResetRequest, ResetTarget};
 use anyhow::{anyhow, bail};
 use clap::Args;
 use client::routes::Routes;
@@ -17,9 +17,9 @@ use crate::table::table;
 pub struct Safety {
     /// Shows what would change, and changes nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     #[command(flatten)]
-    confirm: Confirm,
+    pub confirm: Confirm,
 }
 
 pub async fn reset(
@@ -141,7 +141,7 @@ fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyh
             output::json(&json!({
                 "group": group, "topic": change.from.topic, "broker": change.from.broker_name, "queue": change.from.queue_id,
                 "offset": change.from.resume_offset(), "new_offset": change.to, "again": change.replayed(), "skipped": change.skipped(),
-                "dry_run": dry_run,
+                "dry_run": dry_run, "result": result(change, dry_run),
             }))
         })?,
     }
@@ -154,10 +154,27 @@ fn print_result(group: &str, plan: &Plan, dry_run: bool, format: Format) -> anyh
     Ok(())
 }
 
+/// A first offset is a change, and so is the redelivery of messages in flight.
+fn is_unchanged(change: &OffsetChange) -> bool {
+    change.from.committed == Some(change.to) && change.from.in_flight == 0
+}
+
+fn result(change: &OffsetChange, dry_run: bool) -> &'static str {
+    if is_unchanged(change) {
+        "unchanged"
+    } else if dry_run {
+        "would change"
+    } else {
+        "changed"
+    }
+}
+
 fn outcome(group: &str, plan: &Plan, dry_run: bool) -> String {
     let (again, skipped) = (count(plan.replayed(), "message"), plan.skipped());
     if dry_run {
         format!("{again} would be redelivered, {skipped} skipped; nothing is changed")
+    } else if plan.moves.iter().all(is_unchanged) {
+        format!("consumer group {group} was already at these offsets")
     } else {
         format!("consumer group {group} is reset: {again} will be redelivered, {skipped} skipped")
     }
@@ -195,5 +212,10 @@ mod tests {
             outcome("G", &plan, false),
             "consumer group G is reset: 7 messages will be redelivered, 10 skipped"
         );
+
+        plan.moves = vec![change(10, 10)];
+        assert_eq!(outcome("G", &plan, false), "consumer group G was already at these offsets");
+        plan.moves[0].from.in_flight = 1;
+        assert_eq!(result(&plan.moves[0], false), "changed");
     }
 }

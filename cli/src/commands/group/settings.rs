@@ -1,10 +1,12 @@
-//! `gantry group create` and `gantry group delete`.
+//! `gantry group create`, `pause`, `resume` and `delete`.
 
 use admin::format::count;
+use admin::groups::settings::SettingsChange;
 use admin::groups::{Groups, Position};
 use admin::guards::{GuardError, check_group_name, group_deletion};
 use anyhow::{anyhow, ensure};
 use clap::{Args, ValueEnum};
+use client::replica;
 use client::routes::Routes;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -30,11 +32,11 @@ use crate::{attributes, owners, target};
 pub struct Create {
     /// The consumer group
     group: String,
-    /// Retries before a message moves to the dead-letter queue, unless the consumer sets its own limit; a new consumer
-    /// group has 16
+    /// Retries before a message moves to the dead-letter queue, for gRPC and JMS consumers; a new consumer group has
+    /// 16. Remoting consumers send their own limit, maxReconsumeTimes
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     retries: Option<i32>,
-    /// Whether the consumer group may consume; false pauses its consumers
+    /// Whether the consumer group may consume; see gantry group pause
     #[arg(long, value_name = "BOOL")]
     consume: Option<bool>,
     /// Whether the consumer group may consume in broadcasting mode
@@ -122,26 +124,124 @@ pub async fn create(
     if arguments.changes_settings() {
         warnings.extend(owners::warning(target, owners::Kind::Group, group).await);
     }
+
+    let changes = groups.plan_settings(group, |settings| arguments.apply(settings)).await?;
+    if arguments.consume == Some(false) && changes.iter().all(|change| change.before.is_none()) {
+        warnings.push(format!("consumer group {group} does not exist yet, so no consumer is paused; check the name, or use gantry group pause"));
+    }
     arguments.confirm.ask_if_any(&format!("Change consumer group {group}"), &warnings).await?;
-    let put = groups.put(group, |settings| arguments.apply(settings)).await?;
+
+    let mut results = Vec::new();
+    for change in &changes {
+        results.push(result_with_modes(routes, change, &modes).await);
+        put(&groups, change).await?;
+    }
     for mode in &modes {
         groups.set_mode(mode).await?;
     }
-    for (broker, settings) in put {
+
+    for (change, result) in changes.iter().zip(results) {
+        let broker = &change.broker.name;
+        let settings = &change.after;
         match format {
             Format::Json => output::json(&json!({
-                "group": group, "broker": broker, "settings": settings_json(&settings),
+                "group": group, "broker": broker, "settings": settings_json(settings), "result": result,
                 "modes": serde_json::Map::from_iter(modes.iter().map(|set| (set.topic.clone(), json!(set.mode)))),
             }))?,
-            Format::Text => {
-                output::line(&format!("consumer group {group} on {broker}: {}", settings_text(&settings)))?
-            }
+            Format::Text => output::line(&format!(
+                "consumer group {group} {result} on {broker}: {}",
+                settings_text(settings)
+            ))?,
         }
     }
     if format == Format::Text {
         modes.iter().try_for_each(|mode| output::line(&mode_text(mode)))?;
     }
     Ok(())
+}
+
+/// Returns what the settings and the request modes together will do on one broker group.
+async fn result_with_modes(
+    routes: &Routes,
+    change: &SettingsChange,
+    modes: &[SetMessageRequestMode],
+) -> &'static str {
+    if modes.is_empty() || change.before.as_ref() != Some(&change.after) {
+        return change.result();
+    }
+
+    let read = |client| async move { replica::request_modes(&client).await };
+    // Reading the modes needs a permission on the cluster, so the previous ones can be unknown.
+    let Ok(before) = change.broker.call_master(routes.connections(), "read the request modes", read).await
+    else {
+        return "applied";
+    };
+
+    let is_set = |mode: &SetMessageRequestMode| {
+        let by_group = before.message_request_mode_map.get(&mode.topic);
+        by_group.and_then(|by_group| by_group.get(&mode.consumer_group)) == Some(mode)
+    };
+    if modes.iter().all(is_set) { "unchanged" } else { "changed" }
+}
+
+async fn put(groups: &Groups, change: &SettingsChange) -> anyhow::Result<()> {
+    let group = &change.after.group_name;
+    let broker = &change.broker.name;
+    ensure!(
+        groups.put_settings(change).await?,
+        "consumer group {group} has changed on {broker} meanwhile; repeat the command"
+    );
+    Ok(())
+}
+
+#[derive(Args)]
+pub struct Switch {
+    /// The consumer group
+    group: String,
+    #[command(flatten)]
+    confirm: Confirm,
+}
+
+impl Switch {
+    /// Pauses or resumes an existing group. A broker group that lacks it gets it, because a consumer would otherwise
+    /// create it there with the defaults.
+    pub async fn set_consumption(
+        &self,
+        groups: &Groups,
+        target: &target::Arguments,
+        is_enabled: bool,
+        format: Format,
+    ) -> anyhow::Result<()> {
+        let group = &self.group;
+        check_group_name(group)?;
+        let changes = groups.plan_settings(group, |settings| settings.consume_enable = is_enabled).await?;
+        if changes.iter().all(|change| change.before.is_none()) {
+            return Err(no_group(group));
+        }
+
+        let warning = owners::warning(target, owners::Kind::Group, group).await;
+        self.confirm.ask_if_any(&format!("Change consumer group {group}"), warning.as_slice()).await?;
+
+        for change in &changes {
+            let was_enabled = change.before.as_ref().is_none_or(|before| before.consume_enable);
+            if was_enabled != is_enabled {
+                put(groups, change).await?;
+            }
+
+            let broker = &change.broker.name;
+            let (result, words) = match (was_enabled, is_enabled) {
+                (true, false) => ("paused", "paused"),
+                (false, true) => ("resumed", "resumed"),
+                (false, false) => ("unchanged", "was already paused"),
+                (true, true) => ("unchanged", "was not paused"),
+            };
+            match format {
+                Format::Json => output::json(&json!({ "group": group, "broker": broker, "result": result }))?,
+                Format::Text => output::line(&format!("consumer group {group} {words} on {broker}"))?,
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Returns a warning if messages wait in the POP retry topic, which pull consumers do not read.

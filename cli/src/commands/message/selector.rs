@@ -2,13 +2,11 @@
 
 use std::ops::RangeInclusive;
 
-use admin::search::{KeyQuery, Search, SearchKey, SearchResult};
-use admin::topics::Admin;
+use admin::search::{KeyQuery, MAX_RESULTS_PER_BROKER, Search, SearchKey, SearchResult};
 use clap::Args;
 use client::message::ReceivedMessage;
 use client::routes::Routes;
 use protocol::message::read_offset_msg_id;
-use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 
 use crate::name_server::find_topic;
 use crate::scan::Scan;
@@ -55,20 +53,23 @@ impl Selector {
     pub async fn find(&self, routes: &Routes, search: &Search) -> anyhow::Result<Vec<ReceivedMessage>> {
         self.since.iter().for_each(|time| time.announce("--since"));
         self.until.iter().for_each(|time| time.announce("--until"));
+        if let Some(topic) = &self.topic {
+            find_topic(routes, topic).await?;
+        }
+
         let found = match (&self.id, &self.key) {
-            (Some(id), _) => search.by_id(id, self.topics(routes).await?).await,
-            (None, Some(key)) => {
-                let key = SearchKey::Application(key.clone());
-                search
-                    .by_key(&KeyQuery { topics: self.topics(routes).await?, key, times: self.times() })
-                    .await
-            }
+            (Some(id), _) => search.by_id(id, self.topic.as_deref()).await,
+            (None, Some(key)) => self.by_key(search, SearchKey::Application(key.clone())).await,
             (None, None) => self.at_offset(routes).await?,
         };
         for unreachable in found.unreachable {
             output::note(&format!("gantry: {unreachable}; its messages are not shown"));
             exit::unreachable_broker(&unreachable.into()).iter().for_each(|remedy| output::note(remedy));
         }
+        if found.has_denied_topics {
+            output::note("gantry: topics that you may not read were not searched");
+        }
+
         let messages = self.choose(found.messages);
         if messages.is_empty() {
             anyhow::bail!(self.not_found_message(search));
@@ -85,26 +86,21 @@ impl Selector {
         self.since.as_ref().map_or(0, |time| time.ms)..=self.until.as_ref().map_or(i64::MAX, |time| time.ms)
     }
 
-    /// Returns the topics to search, including those of scheduled messages and dead letters.
-    async fn topics(&self, routes: &Routes) -> anyhow::Result<Vec<String>> {
-        if let Some(topic) = &self.topic {
-            find_topic(routes, topic).await?;
-            return Ok(vec![topic.clone()]);
+    async fn by_key(&self, search: &Search, key: SearchKey) -> SearchResult {
+        match &self.topic {
+            Some(topic) => {
+                search.by_key(&KeyQuery { topics: vec![topic.clone()], key, times: self.times() }).await
+            }
+            None => {
+                search.in_all_topics(key, self.times(), MAX_RESULTS_PER_BROKER.max(self.max as usize)).await
+            }
         }
-        let mut topics = Admin::new(routes.clone()).topics().await?;
-        // The trace topic is indexed by the keys of messages but does not contain them.
-        topics.retain(|topic| topic != TRACE_TOPIC);
-        if !topics.iter().any(|topic| topic == SCHEDULE_TOPIC) {
-            topics.push(SCHEDULE_TOPIC.to_owned());
-        }
-        Ok(topics)
     }
 
     async fn at_offset(&self, routes: &Routes) -> anyhow::Result<SearchResult> {
         // clap ensures that these options are given together.
         let (topic, broker) =
             (self.topic.as_deref().unwrap_or_default(), self.broker.as_deref().unwrap_or_default());
-        find_topic(routes, topic).await?;
         let scan = Scan::start(routes.clone(), topic, "*").await?;
         let mut scan = scan.only(broker, self.queue.unwrap_or(0), self.offset.unwrap_or(0))?;
         Ok(SearchResult { messages: scan.next().await?.into_iter().collect(), ..SearchResult::default() })

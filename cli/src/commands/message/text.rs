@@ -1,10 +1,14 @@
 //! Formats a message as text or JSON. No I/O.
 
-use admin::format::times;
-pub use admin::origin::describe_origin;
+use admin::format::{times, utc};
+use admin::history::Outcome;
 use admin::record::Record;
 use client::message::ReceivedMessage;
 use client::resend::original_topic;
+use protocol::names::{
+    CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC,
+};
+use protocol::pop;
 use protocol::properties::names;
 use serde_json::{Value, json};
 
@@ -29,7 +33,7 @@ pub fn row(message: &ReceivedMessage) -> [String; 8] {
 }
 
 /// Formats all details of a message, with the body last.
-pub fn details(message: &ReceivedMessage) -> String {
+pub fn details(message: &ReceivedMessage, outcome: Option<Outcome>) -> String {
     let ReceivedMessage { broker_name, queue_id, queue_offset, .. } = message;
     let (stored, born) = (time::format(message.store_timestamp), time::format(message.born_timestamp));
     let mut lines = vec![
@@ -41,6 +45,7 @@ pub fn details(message: &ReceivedMessage) -> String {
         ("sent", format!("{born} from {}", message.born_host)),
     ];
     lines.extend(describe_origin(message).map(|origin| ("way", origin)));
+    lines.extend(outcome.map(|outcome| ("outcome", outcome.to_string())));
     let property = |name| message.property(name).filter(|value| !value.is_empty()).map(str::to_owned);
     lines.extend(property(names::TAGS).map(|tag| ("tag", tag)));
     lines.extend(property(names::KEYS).map(|keys| ("keys", keys)));
@@ -52,6 +57,49 @@ pub fn details(message: &ReceivedMessage) -> String {
     }
     lines.push(("content", size(message)));
     output::joined(lines.iter().map(|(label, text)| format!("{label:<11} {text}"))) + &content(message)
+}
+
+/// Describes the purpose of a record, but not its outcome. Returns `None` for a plain send.
+fn describe_origin(message: &ReceivedMessage) -> Option<String> {
+    let property = |name| message.property(name).filter(|value| !value.is_empty());
+    let first = original_topic(message).unwrap_or("unknown");
+    let failed = format!("after it failed {}; first in topic {first}", times(message.reconsume_times));
+    let delay = property(names::DELAY).map(|level| format!("delay level {level}"));
+    let producer = property(names::PRODUCER_GROUP).unwrap_or("unknown");
+    if let Some(group) = message.topic.strip_prefix(RETRY_PREFIX) {
+        let popping = property(names::ORIGIN_GROUP).filter(|by| pop::origin(&message.topic, by).is_some());
+        let group = popping.unwrap_or(group);
+        return Some(format!("tried again by group {group} {failed}"));
+    }
+    if let Some(group) = message.topic.strip_prefix(DLQ_PREFIX) {
+        return Some(format!("given up by group {group} {failed}"));
+    }
+    match message.topic.as_str() {
+        SCHEDULE_TOPIC => {
+            let target = property(names::REAL_TOPIC).unwrap_or("unknown");
+            let delay = delay.unwrap_or_else(|| "a delay".to_owned());
+            Some(match target.strip_prefix(RETRY_PREFIX) {
+                Some(group) => format!("parked for {delay}, then tried again by group {group} {failed}"),
+                None => format!("parked for {delay}, then delivered in topic {target}"),
+            })
+        }
+        TIMER_TOPIC => {
+            let target = property(names::REAL_TOPIC).unwrap_or("unknown");
+            let time = utc(property(names::TIMER_OUT_MS)?.parse().ok()?);
+            Some(match property(names::TIMER_DEL_UNIQKEY) {
+                Some(_) => format!("recalls the message that was for topic {target} at {time}"),
+                None => format!("parked until {time}, for topic {target}"),
+            })
+        }
+        HALF_TOPIC => Some(format!("half of a transaction of producer group {producer}, for topic {first}")),
+        CHECK_MAX_TIME_TOPIC => Some(format!(
+            "half of a transaction that producer group {producer} never decided about; for topic {first}"
+        )),
+        _ if property(names::TRANSACTION_PREPARED) == Some("true") => {
+            Some(format!("committed by producer group {producer} in a transaction"))
+        }
+        _ => delay.map(|delay| format!("delivered after {delay}")),
+    }
 }
 
 fn size(message: &ReceivedMessage) -> String {
@@ -145,7 +193,7 @@ pub mod tests {
             (
                 "rmq_sys_wheel_timer",
                 "TIMER_OUT_MS\u{1}1500\u{2}REAL_TOPIC\u{1}T",
-                Some("parked until 1970-01-01T00:00:01.500Z, then delivered in topic T"),
+                Some("parked until 1970-01-01T00:00:01.500Z, for topic T"),
             ),
             (
                 "SCHEDULE_TOPIC_XXXX",
@@ -157,7 +205,7 @@ pub mod tests {
             (
                 "RMQ_SYS_TRANS_HALF_TOPIC",
                 "REAL_TOPIC\u{1}T\u{2}PGROUP\u{1}p",
-                Some("half of a transaction: delivered in topic T when producer group p commits it"),
+                Some("half of a transaction of producer group p, for topic T"),
             ),
         ];
         for (topic, properties, expected) in cases {
@@ -171,7 +219,7 @@ pub mod tests {
 
     #[test]
     fn details_are_complete_and_escaped() {
-        let shown = details(&stored("T", "UNIQ_KEY\u{1}K\u{2}TAGS\u{1}new\u{2}colour\u{1}\u{1b}[31m"));
+        let shown = details(&stored("T", "UNIQ_KEY\u{1}K\u{2}TAGS\u{1}new\u{2}colour\u{1}\u{1b}[31m"), None);
         let expected = "\
 id          K
 topic       T
@@ -188,7 +236,7 @@ content     10 bytes
 
   hello\\tyou";
         assert_eq!(shown, expected);
-        let binary = details(&with_body("T", "", &[0xff, 0xfe]));
+        let binary = details(&with_body("T", "", &[0xff, 0xfe]), None);
         assert!(binary.ends_with("2 bytes; binary, --output json shows it in hexadecimal"), "{binary}");
     }
 }

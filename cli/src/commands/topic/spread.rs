@@ -7,8 +7,8 @@ use clap::Args;
 use client::broker;
 use client::routes::Routes;
 use client::topic_settings::{is_placed_on, list_state};
-use layout::Attributes;
 use layout::declared::{self, REBUILD_PREFIX, SPREAD, SPREAD_ALWAYS};
+use layout::{Attributes, Phase};
 use protocol::bodies::topic_config::TopicConfig;
 use serde_json::json;
 
@@ -88,8 +88,19 @@ pub async fn run(
     let brokers = Vec::from_iter(
         groups.iter().map(|group| group.name.as_str()).filter(|name| is_placed_on(template, name)),
     );
+    let is_unchanged = !arguments.rebuild
+        && !brokers.is_empty()
+        && brokers.iter().all(|name| configs.get(*name).is_some_and(|config| is_spread(config, &brokers)));
+    let result = if is_unchanged { "unchanged" } else { "requested" };
+
     match format {
-        Format::Json => output::json(&json!({ "topic": topic, "request": request, "brokers": brokers }))?,
+        Format::Json => output::json(
+            &json!({ "topic": topic, "request": request, "brokers": brokers, "result": result }),
+        )?,
+        Format::Text if is_unchanged => output::line(&format!(
+            "topic {topic} is already spread over {} as evenly as its queue list allows",
+            brokers.join(", ")
+        ))?,
         Format::Text => {
             output::line(&format!(
                 "the operator or gantry up will spread topic {topic} over {}",
@@ -99,6 +110,13 @@ pub async fn run(
         }
     }
     Ok(())
+}
+
+/// Returns whether a broker group's list is at rest, and spreading it over `brokers` would move no queue.
+fn is_spread(config: &TopicConfig, brokers: &[&str]) -> bool {
+    let Some(state) = list_state(config) else { return false };
+    let list = &state.current.list;
+    config.write_queue_nums > 0 && state.phase == Phase::Stable && list.spread_over(brokers) == *list
 }
 
 /// Returns the update for a broker group. One without write queues gets the template's, if the placement allows it.

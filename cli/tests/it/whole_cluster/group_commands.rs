@@ -114,7 +114,7 @@ fn unread(cluster: &Cluster, group: &str) -> i64 {
 /// Commits the group's offsets for all 16 messages of topic `orders`, then runs every group and transaction command.
 pub fn healthy(cluster: &Cluster) {
     let empty = cluster.run_ok("group list").stdout;
-    assert_eq!(empty, "GROUP  TOPICS  CONSUMERS  LAG\n");
+    assert_eq!(empty, "GROUP  TOPICS  CONSUMERS  LAG  WAITING  STATE\n");
     for queue in cluster.json("topic describe orders") {
         let (number, end) = (queue["queue"].to_string(), queue["max_offset"].to_string());
         let fields =

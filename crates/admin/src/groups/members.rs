@@ -6,7 +6,7 @@ use client::survey;
 use protocol::bodies::connection::{Connection, ConsumerConnection};
 use protocol::bodies::heartbeat::{ConsumeType, MessageModel, SubscriptionData};
 use protocol::bodies::message_queue::MessageQueue;
-use protocol::bodies::running_info::ConsumerRunningInfo;
+use protocol::bodies::running_info::{ConsumeStatus, ConsumerRunningInfo, ProcessQueueInfo};
 use protocol::names::RETRY_PREFIX;
 use tokio::task::JoinSet;
 
@@ -16,9 +16,11 @@ use crate::broker_groups::{BrokerGroup, broker_groups};
 
 /// Maximum number of concurrent running info requests.
 const MAX_CONCURRENT_REQUESTS: usize = 64;
+/// A listener that is blocked for 30 s was last called at least this long before the latest lock renewal.
+const RECENT_CALL_MS: i64 = 10_000;
 
 /// A member of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Member {
     /// Its client id.
     pub id: String,
@@ -33,16 +35,23 @@ pub struct Member {
 }
 
 /// The running info that a member reports.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunningInfo {
     /// Filter expression by topic.
     pub subscriptions: BTreeMap<String, String>,
     /// The queues assigned to it.
     pub queues: BTreeSet<MessageQueue>,
+    /// The queues for which an orderly listener is being called while it reports failures.
+    pub failing_queues: BTreeSet<MessageQueue>,
+    /// Its successful and failed attempts per second, over the last minute.
+    pub consumed_per_second: Option<f64>,
+    pub failed_per_second: Option<f64>,
+    /// The average time of one call of its listener, in its slowest topic.
+    pub processing_ms: Option<f64>,
 }
 
 /// The members of a group that are connected.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Members {
     /// In the order of their ids.
     pub members: Vec<Member>,
@@ -55,10 +64,16 @@ pub struct Members {
 }
 
 impl Members {
-    /// Returns the id of the member that reports the queue as assigned to it.
+    /// Returns the id of the member that reports the queue as assigned to it. A POP consumer has queue -1, which means
+    /// all queues of a broker group.
     pub fn assigned_consumer(&self, queue: &MessageQueue) -> Option<&str> {
-        let holds =
-            |member: &&Member| member.running_info.as_ref().is_some_and(|info| info.queues.contains(queue));
+        let all = MessageQueue { queue_id: -1, ..queue.clone() };
+        let holds = |member: &&Member| {
+            member
+                .running_info
+                .as_ref()
+                .is_some_and(|info| info.queues.contains(queue) || info.queues.contains(&all))
+        };
         self.members.iter().find(holds).map(|member| member.id.as_str())
     }
 
@@ -107,9 +122,22 @@ impl Members {
 
 impl From<ConsumerRunningInfo> for RunningInfo {
     fn from(info: ConsumerRunningInfo) -> RunningInfo {
+        let is_failing = |(queue, at): &(&MessageQueue, &ProcessQueueInfo)| {
+            let has_failures =
+                info.status_table.get(&queue.topic).is_some_and(|it| it.failed_per_second > Some(0.0));
+            has_failures
+                && at.locked
+                && at.last_lock_timestamp.saturating_sub(at.last_consume_timestamp) < RECENT_CALL_MS
+        };
+        let values = |read: fn(&ConsumeStatus) -> Option<f64>| info.status_table.values().filter_map(read);
+
         let subscriptions = info.subscription_set.into_iter();
         let subscriptions = subscriptions.filter(|one| !one.topic.starts_with(RETRY_PREFIX));
         RunningInfo {
+            failing_queues: info.mq_table.iter().filter(is_failing).map(|(queue, _)| queue.clone()).collect(),
+            consumed_per_second: values(|it| it.consumed_per_second).reduce(|sum, rate| sum + rate),
+            failed_per_second: values(|it| it.failed_per_second).reduce(|sum, rate| sum + rate),
+            processing_ms: values(|it| it.processing_ms).reduce(f64::max),
             subscriptions: subscriptions.map(|one| (one.topic.clone(), normalize_expression(&one))).collect(),
             queues: info.mq_table.into_keys().chain(info.mq_pop_table.into_keys()).collect(),
         }

@@ -7,6 +7,7 @@ use client::Client;
 use client::broker::body;
 use client::{RequestError, none_on};
 use protocol::bodies::broker_stats::{BrokerStatsData, GROUP_FAILED_NUMS};
+use protocol::bodies::group_lag::{GroupRates, RecentCount};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names::RETRY_PREFIX;
 use protocol::requests::ViewBrokerStats;
@@ -14,16 +15,8 @@ use protocol::requests::ViewBrokerStats;
 /// The recent consumption of a consumer group. Every attempt counts, so a retry counts again.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Rates {
-    consumed: Count,
-    failed: Count,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-struct Count {
-    /// Over the last minute.
-    per_second: f64,
-    minute: i64,
-    hour: i64,
+    consumed: RecentCount,
+    failed: RecentCount,
 }
 
 impl Rates {
@@ -70,14 +63,10 @@ pub async fn rates(client: &Client, group: &str, topics: &BTreeSet<String>) -> R
 }
 
 /// Returns one statistic, or `None` if the broker has never counted it, which it reports as `SYSTEM_ERROR`.
-async fn count(client: &Client, name: &str, key: &str) -> Result<Option<Count>, RequestError> {
+async fn count(client: &Client, name: &str, key: &str) -> Result<Option<RecentCount>, RequestError> {
     let header = ViewBrokerStats { stats_name: name.into(), stats_key: key.into() };
     let response = body::<BrokerStatsData>(client, RequestCode::VIEW_BROKER_STATS_DATA, &header).await;
-    Ok(none_on(ResponseCode::SYSTEM_ERROR, response)?.map(|data| Count {
-        per_second: data.stats_minute.tps,
-        minute: data.stats_minute.sum,
-        hour: data.stats_hour.sum,
-    }))
+    Ok(none_on(ResponseCode::SYSTEM_ERROR, response)?.map(RecentCount::from))
 }
 
 impl AddAssign for Rates {
@@ -87,11 +76,15 @@ impl AddAssign for Rates {
     }
 }
 
-impl AddAssign for Count {
-    fn add_assign(&mut self, other: Count) {
-        self.per_second += other.per_second;
-        self.minute = self.minute.saturating_add(other.minute);
-        self.hour = self.hour.saturating_add(other.hour);
+impl From<GroupRates> for Rates {
+    fn from(GroupRates { consumed, failed }: GroupRates) -> Rates {
+        Rates { consumed, failed }
+    }
+}
+
+impl From<Rates> for GroupRates {
+    fn from(Rates { consumed, failed }: Rates) -> GroupRates {
+        GroupRates { consumed, failed }
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use client::Client;
 use client::RequestError;
 use client::broker::{body, call_ok};
+use protocol::bodies::group_list::GroupList;
 use protocol::bodies::reset_offset::ResetOffset;
 use protocol::bodies::running_info::ConsumerRunningInfo;
 use protocol::bodies::stats::ConsumeStats;
@@ -12,8 +13,10 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::{
     CloneGroupOffset, DeleteSubscriptionGroup, GetConsumeStats, GetConsumerRunningInfo, GroupName,
-    InvokeResetOffset,
+    InvokeResetOffset, TopicName,
 };
+
+use crate::extension::if_permitted;
 
 /// The position in a topic to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +44,22 @@ pub async fn settings(client: &Client, group: &str) -> Result<Option<Subscriptio
         }
         other => other.map(Some),
     }
+}
+
+/// Like [`settings`], but lists all groups if the user may. Apache's broker creates a group that it is asked for by name.
+pub async fn existing_settings(
+    client: &Client,
+    group: &str,
+) -> Result<Option<SubscriptionGroupConfig>, RequestError> {
+    match if_permitted(client::replica::groups(client).await)? {
+        Some(mut all) => Ok(all.subscription_group_table.remove(group)),
+        None => settings(client, group).await,
+    }
+}
+
+/// Returns the groups that consume a topic: those connected and those with offsets on it.
+pub async fn groups_of(client: &Client, topic: &str) -> Result<GroupList, RequestError> {
+    body(client, RequestCode::QUERY_TOPIC_CONSUME_BY_WHO, &TopicName { topic: topic.into() }).await
 }
 
 /// Fails on a RocketMQ 4 broker, which would treat [`Target::Offset`] as a reset of all queues to the beginning. Such a

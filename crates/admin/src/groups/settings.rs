@@ -8,37 +8,70 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
 use super::{Groups, requests};
 use crate::AdminError;
-use crate::broker_groups::{broker_groups, broker_groups_with_masters};
+use crate::broker_groups::{BrokerGroup, broker_groups, broker_groups_with_masters};
+
+/// A group's settings on one broker group, before and after a change.
+#[derive(Clone, Debug)]
+pub struct SettingsChange {
+    pub broker: BrokerGroup,
+    /// `None` if the group does not exist there.
+    pub before: Option<SubscriptionGroupConfig>,
+    pub after: SubscriptionGroupConfig,
+}
+
+impl SettingsChange {
+    /// Returns what the change does, as in JSON: `created`, `changed` or `unchanged`.
+    pub fn result(&self) -> &'static str {
+        match &self.before {
+            None => "created",
+            Some(before) if *before == self.after => "unchanged",
+            Some(_) => "changed",
+        }
+    }
+}
 
 impl Groups {
-    /// Edits the settings of a group on every master, starting from the defaults where it does not exist. Returns the
-    /// new settings by broker group. `edit` can add and change attributes, but not remove them.
-    pub async fn put(
+    /// Returns what `edit` would do to a group's settings on every master, starting from the defaults where the group
+    /// does not exist. `edit` can add and change attributes, but not remove them.
+    pub async fn plan_settings(
         &self,
         group: &str,
         edit: impl Fn(&mut SubscriptionGroupConfig),
-    ) -> Result<Vec<(String, SubscriptionGroupConfig)>, AdminError> {
-        let (operation, edit) = (format!("create consumer group {group}"), &edit);
-        let mut all = Vec::new();
+    ) -> Result<Vec<SettingsChange>, AdminError> {
+        let operation = format!("create consumer group {group}");
+        let mut changes = Vec::new();
         for broker in broker_groups_with_masters(&self.routes, &operation).await? {
-            let put = |client| async move {
-                let before = requests::settings(&client, group).await?.unwrap_or_default();
-                let mut after = SubscriptionGroupConfig { group_name: group.to_owned(), ..before.clone() };
-                edit(&mut after);
-                // Attributes in a request are changes, marked with a sign.
-                let changed = after
-                    .attributes
-                    .iter()
-                    .filter(|(key, value)| before.attributes.get(*key) != Some(*value));
-                let attributes = changed.map(|(key, value)| (format!("+{key}"), value.clone())).collect();
-                broker::create_group(&client, &SubscriptionGroupConfig { attributes, ..after.clone() })
-                    .await?;
-                Ok(after)
+            let find = |client| async move { requests::existing_settings(&client, group).await };
+            let before = broker.call_master(self.routes.connections(), &operation, find).await?;
+
+            let mut after = SubscriptionGroupConfig {
+                group_name: group.to_owned(),
+                ..before.clone().unwrap_or_default()
             };
-            let settings = broker.call_master(self.routes.connections(), &operation, put).await?;
-            all.push((broker.name, settings));
+            edit(&mut after);
+            changes.push(SettingsChange { broker, before, after });
         }
-        Ok(all)
+        Ok(changes)
+    }
+
+    /// Applies one planned change. Returns false, and changes nothing, if the settings have changed since the plan.
+    pub async fn put_settings(&self, change: &SettingsChange) -> Result<bool, AdminError> {
+        let SettingsChange { broker, before, after } = change;
+        let group = &after.group_name;
+        let put = |client| async move {
+            if requests::existing_settings(&client, group).await? != *before {
+                return Ok(false);
+            }
+
+            // Attributes in a request are changes, marked with a sign.
+            let old = |key| before.as_ref()?.attributes.get(key);
+            let changed = after.attributes.iter().filter(|(key, value)| old(*key) != Some(*value));
+            let attributes = changed.map(|(key, value)| (format!("+{key}"), value.clone())).collect();
+            broker::create_group(&client, &SubscriptionGroupConfig { attributes, ..after.clone() })
+                .await
+                .map(|()| true)
+        };
+        broker.call_master(self.routes.connections(), &format!("create consumer group {group}"), put).await
     }
 
     /// Sets on every master whether a group pulls or pops a topic. Consumers ask any broker for their mode.

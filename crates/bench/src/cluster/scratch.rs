@@ -73,7 +73,10 @@ impl Scratch {
         let queues = put?.on.len() * usize::from(self.load.queues);
         if self.load.consumers > 0 {
             self.group_may_exist = true;
-            Groups::new(self.routes.clone()).put(name, |_| {}).await?;
+            let groups = Groups::new(self.routes.clone());
+            for change in groups.plan_settings(name, |_| {}).await? {
+                groups.put_settings(&change).await?;
+            }
         }
         let (started, limit) = (Instant::now(), self.load.timeout());
         while !self.routes.refresh(name).await.is_ok_and(|route| route.read.len() >= queues) {

@@ -1,11 +1,10 @@
 //! Creating, changing and deleting a consumer group on all masters.
 
-use admin::broker_groups::BrokerGroup;
-use admin::groups::requests;
+use admin::groups::settings::SettingsChange;
+use admin::groups::{Groups, requests};
 use admin::guards::{self, GuardError};
-use client::{Client, RequestError, broker, replica, survey};
+use client::survey;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::codes::ResponseCode;
 use protocol::names::MAX_GROUP;
 
 use super::owners::{GROUP, ensure_unmanaged, how_to_delete};
@@ -28,9 +27,6 @@ pub struct Switch {
     pub get: fn(&SubscriptionGroupConfig) -> bool,
     set: fn(&mut SubscriptionGroupConfig, bool),
 }
-
-/// The settings on one broker group, before and after the change.
-type Step = (BrokerGroup, Option<SubscriptionGroupConfig>, SubscriptionGroupConfig);
 
 pub fn switches() -> [Switch; 3] {
     [
@@ -69,23 +65,22 @@ pub fn describe(settings: &SubscriptionGroupConfig) -> Text {
 }
 
 pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
-    let (group, reader) = (name(ctx, "group", MAX_GROUP)?, ctx.reader().clone());
+    let group = name(ctx, "group", MAX_GROUP)?;
     guards::check_group_name(&group).map_err(explain)?;
-    let mut steps: Vec<Step> = Vec::new();
-    for broker in all_masters(ctx).await? {
-        let find = async |client| find(&client, &group).await;
-        let before = broker.call_master(reader.connections(), "look up the consumer group", find).await?;
-        let after = edited(&ctx.fields, &group, before.as_ref())?;
-        steps.push((broker, before, after));
-    }
+    all_masters(ctx).await?;
+
+    let groups = Groups::new(ctx.reader().routes.clone());
+    let mut steps = groups.plan_settings(&group, |_| {}).await?;
+    steps.iter_mut().try_for_each(|step| edit(&ctx.fields, &mut step.after))?;
+
     // A broker creates the consumer group with the defaults when a consumer first connects, so a change is also
     // written where it does not exist yet.
     if is_new {
-        steps.retain(|(_, before, _)| before.is_none());
-    } else if steps.iter().all(|(_, before, _)| before.is_none()) {
+        steps.retain(|step| step.before.is_none());
+    } else if steps.iter().all(|step| step.before.is_none()) {
         return Err(explain(GuardError::NoGroup(group)));
     }
-    let Some((.., first)) = steps.first() else {
+    let Some(SettingsChange { after: first, .. }) = steps.first() else {
         return Err(Problem::conflict(t!(
             "consumer group {group} exists already; change it on its page",
             "消费者组 {group} 已存在，请在其页面中修改"
@@ -96,19 +91,17 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
     ensure_unmanaged(ctx, GROUP, &group, instead)?;
     preview(&group, &steps, is_new).with_work(async move {
         let mut outcomes = Vec::new();
-        for (broker, before, after) in &steps {
-            let put = async |client| {
-                if find(&client, &group).await? != *before {
-                    return Ok(Err(Problem::conflict(t!(
-                        "the consumer group has changed since the preview; create a new preview",
-                        "预览之后消费者组已被修改，请重新预览"
-                    ))));
-                }
-                broker::create_group(&client, after).await.map(|()| Ok(describe(after)))
+        for step in &steps {
+            let result = match groups.put_settings(step).await {
+                Ok(true) if step.before.as_ref() == Some(&step.after) => Ok(t!("unchanged", "没有变化")),
+                Ok(true) => Ok(describe(&step.after)),
+                Ok(false) => Err(Problem::conflict(t!(
+                    "the consumer group has changed since the preview; create a new preview",
+                    "预览之后消费者组已被修改，请重新预览"
+                ))),
+                Err(error) => Err(error.into()),
             };
-            let response = broker.call_master(reader.connections(), "write the consumer group", put).await;
-            outcomes
-                .push(Outcome::of(Text::verbatim(&broker.name), response.map_err(Problem::from).flatten()));
+            outcomes.push(Outcome::of(Text::verbatim(&step.broker.name), result));
         }
         outcomes
     })
@@ -161,30 +154,8 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     })
 }
 
-/// Returns a consumer group's settings on one broker. Lists all if the user may, because Apache's broker creates a
-/// consumer group that it is asked for by name.
-async fn find(
-    client: &Client,
-    group: &str,
-) -> std::result::Result<Option<SubscriptionGroupConfig>, RequestError> {
-    match replica::groups(client).await {
-        Err(error) if error.response_code() == Some(ResponseCode::NO_PERMISSION) => {
-            requests::settings(client, group).await
-        }
-        all => Ok(all?.subscription_group_table.remove(group)),
-    }
-}
-
-/// Builds the settings for one broker. Fields that the form omits keep their value.
-fn edited(
-    fields: &Fields,
-    group: &str,
-    before: Option<&SubscriptionGroupConfig>,
-) -> Result<SubscriptionGroupConfig> {
-    let mut settings = before.cloned().unwrap_or_default();
-    group.clone_into(&mut settings.group_name);
-    // In a request, `attributes` lists only the changes.
-    settings.attributes.clear();
+/// Applies a form to the settings. Fields that it omits keep their value.
+fn edit(fields: &Fields, settings: &mut SubscriptionGroupConfig) -> Result<()> {
     if let Some(retries) = fields.number("retries")? {
         if !(0..=MAX_RETRIES).contains(&retries) {
             return Err(Problem::invalid(t!(
@@ -196,13 +167,13 @@ fn edited(
     }
     for switch in switches() {
         if let Some(value) = fields.choice(switch.field, &["true", "false"])? {
-            (switch.set)(&mut settings, value == "true");
+            (switch.set)(settings, value == "true");
         }
     }
-    Ok(settings)
+    Ok(())
 }
 
-fn preview(group: &str, steps: &[Step], is_new: bool) -> Preview {
+fn preview(group: &str, steps: &[SettingsChange], is_new: bool) -> Preview {
     let brokers = pluralize(steps.len() as i64, t!("broker group", "个 Broker 组"));
     let (title, effect) = if is_new {
         (
@@ -216,7 +187,7 @@ fn preview(group: &str, steps: &[Step], is_new: bool) -> Preview {
         )
     };
     let risks = risks(steps);
-    let row = |(broker, before, after): &Step| {
+    let row = |SettingsChange { broker, before, after }: &SettingsChange| {
         let before = before.as_ref().map_or(t!("no such consumer group", "消费者组不存在"), describe);
         vec![Text::verbatim(&broker.name), before, describe(after)]
     };
@@ -231,11 +202,11 @@ fn preview(group: &str, steps: &[Step], is_new: bool) -> Preview {
 }
 
 /// Describes how the change disrupts consumers.
-fn risks(steps: &[Step]) -> Vec<Text> {
+fn risks(steps: &[SettingsChange]) -> Vec<Text> {
     let lowers = |value: fn(&SubscriptionGroupConfig) -> i32| {
-        steps
-            .iter()
-            .any(|(_, before, after)| before.as_ref().is_some_and(|before| value(after) < value(before)))
+        steps.iter().any(|SettingsChange { before, after, .. }| {
+            before.as_ref().is_some_and(|before| value(after) < value(before))
+        })
     };
     let all = [
         (
@@ -278,7 +249,7 @@ fn as_yaml(settings: &SubscriptionGroupConfig) -> String {
     )
 }
 
-fn explain(error: GuardError) -> Problem {
+pub(super) fn explain(error: GuardError) -> Problem {
     match error {
         GuardError::Admin(error) => error.into(),
         GuardError::SystemGroup(group) => Problem::invalid(t!(

@@ -3,16 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin::format;
-use admin::origin::check;
-use admin::resend_source::{unverified, verify};
-use admin::resend_to_group::{ResendError, resend_to_group};
+use admin::history;
+use admin::resend::{Destination, Refusal, ResendError, Resender, choose_record, was_resent};
 use admin::search::Search;
 use client::broker::Durability;
 use client::message::{Message, ReceivedMessage, unique_key};
-use client::producer::{Producer, ProducerOptions};
-use client::resend::{copy_id, to_new_message};
-use protocol::names::{DLQ_PREFIX, MAX_GROUP, SCHEDULE_TOPIC, TIMER_TOPIC, dlq_topic};
-use protocol::requests::ResendDeadLetter;
+use client::producer::Receipt;
+use protocol::names::{DLQ_PREFIX, MAX_GROUP, dlq_topic};
 
 use super::topics::ensure_user_topic;
 use super::{Change, Outcome, Preview, name};
@@ -40,7 +37,11 @@ pub async fn send(ctx: &RequestContext) -> Result<Change> {
             "Tag 或 Key 含有控制字符，请去掉"
         )));
     }
-    check_target(&reader, topic).await?;
+
+    ensure_user_topic(&reader, topic).await?;
+    let resender = Resender::start(&reader.routes, PRODUCER_GROUP).await?;
+    resender.check_topic(topic).await.map_err(explain)?;
+
     let message = Message {
         tag: tag.map(str::to_owned),
         keys: keys.split_whitespace().map(str::to_owned).collect(),
@@ -63,26 +64,36 @@ pub async fn send(ctx: &RequestContext) -> Result<Change> {
         path: format!("/messages?topic={}", url::encode(topic)),
     };
     preview.with_work(async move {
-        vec![Outcome::of(Text::verbatim(&message.topic), deliver(&reader, unique_key(), &message).await)]
+        let receipt = resender.send_to_topic(&unique_key(), &message).await.map_err(Problem::from);
+        vec![Outcome::of(Text::verbatim(&message.topic), receipt.and_then(stored_in_topic))]
     })
 }
 
 pub async fn resend(ctx: &RequestContext) -> Result<Change> {
     let message = load_stored(ctx, ctx.fields.required("topic")?, ctx.fields.required("message")?).await?;
-    if [SCHEDULE_TOPIC, TIMER_TOPIC].contains(&message.topic.as_str()) {
+    let history = ctx.reader().message_history(&message).await?;
+    if history.outcome == history::Outcome::Pending {
         return Err(Problem::conflict(t!(
-            "this message is still scheduled; search for its ID and resend the delivered message",
-            "这条消息仍在定时队列中；请按 ID 查询，再重发已投递的那一条"
+            "this message is still scheduled; resend it after its delivery time",
+            "这条消息仍在定时队列中；请在到达投递时间后再重发"
         )));
     }
-    check(&message, &[]).map_err(Text::verbatim).map_err(Problem::conflict)?;
-    let summary = Summary::of(&message);
+
+    let owner = message.topic.strip_prefix(DLQ_PREFIX);
+    let group = only_group(ctx, ctx.fields.get("group").or(owner))?;
+    let record = if owner.is_some() && (group.is_none() || group.as_deref() == owner) {
+        &message
+    } else {
+        choose_record(&history, destination(group.as_deref())).map_err(|why| explain(why.into()))?
+    };
+
+    let summary = Summary::of(record);
     let preview = Preview {
         title: t!("Resend message {id}", "重新发送消息 {id}", id = summary.id),
         path: summary.path.clone(),
         ..Preview::default()
     };
-    send_again(ctx, preview, vec![summary]).await
+    send_again(ctx, preview, vec![summary], group).await
 }
 
 pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
@@ -96,12 +107,11 @@ pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
         page = found.next.map(|next| Fields::parse(&format!("before={}", url::encode(&next))));
     }
     if page.is_some() {
-        let flag = if ctx.fields.get("to") == Some("group") { " --group-only" } else { "" };
         effects.push(t!(
             "Only the newest {n} were checked; {command} resends all.",
             "只检查了最新的 {n} 条；如需全部重发，请运行 {command}。",
             n = letters.len(),
-            command = format!("gantry dead-letters resend {group}{flag}")
+            command = format!("gantry dead-letters resend '{group}' --group-only")
         ));
     }
     for location in ctx.fields.all("message") {
@@ -110,9 +120,11 @@ pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
     letters
         .sort_by(|a, b| (a.stored_ms, a.log_offset, &a.broker).cmp(&(b.stored_ms, b.log_offset, &b.broker)));
     letters.dedup_by(|a, b| a.path == b.path);
-    let (search, mut unsent) = (Search::start(&reader.routes).await?, Vec::new());
-    for letter in letters {
-        if !reader.was_resent(&search, &letter).await? {
+
+    let were_resent = reader.were_resent(&Search::start(&reader.routes).await?, &letters).await;
+    let mut unsent = Vec::new();
+    for (letter, was_resent) in letters.into_iter().zip(were_resent) {
+        if !was_resent? {
             unsent.push(letter);
         }
     }
@@ -129,19 +141,40 @@ pub async fn resend_dead_letters(ctx: &RequestContext) -> Result<Change> {
         ctx,
         Preview { title, effects, path: url::path(&["dead-letters", &group]), ..Preview::default() },
         unsent,
+        only_group(ctx, Some(&group))?,
     )
     .await
 }
 
-async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Summary>) -> Result<Change> {
+/// Returns the one consumer group that the form resends to, or `None` for all.
+fn only_group(ctx: &RequestContext, group: Option<&str>) -> Result<Option<String>> {
+    match (ctx.fields.choice("to", &["group", "topic"])?, group) {
+        (Some("group"), Some(group)) => Ok(Some(group.to_owned())),
+        (Some("group"), None) => Err(Problem::invalid(t!(
+            "to is \"group\", but the message is not a dead letter; name the consumer group in the field group",
+            "to 的值为 \"group\"，但这不是死信消息；请在 group 字段中填写消费者组"
+        ))),
+        _ => Ok(None),
+    }
+}
+
+fn destination(group: Option<&str>) -> Destination<'_> {
+    group.map_or(Destination::OriginalTopic, Destination::Group)
+}
+
+async fn send_again(
+    ctx: &RequestContext,
+    mut preview: Preview,
+    messages: Vec<Summary>,
+    group: Option<String>,
+) -> Result<Change> {
     let reader = ctx.reader().clone();
-    let search = Search::start(&reader.routes).await?;
-    let is_group_only = ctx.fields.choice("to", &["group", "topic"])? == Some("group");
-    let effect = if is_group_only {
-        preview.effects.extend(check_group(&reader, &messages).await?);
+    let resender = Resender::start(&reader.routes, PRODUCER_GROUP).await?;
+    let effect = if let Some(group) = &group {
+        preview.effects.extend(check_group(&reader, &resender, &messages, group).await?);
         t!(
-            "Only the consumer group that failed receives the copy, with a new retry count.",
-            "只有消费失败的消费者组会收到副本，重试次数重新计算。"
+            "Only the consumer group {group} receives the copy, with a new retry count.",
+            "只有消费者组 {group} 会收到副本，重试次数重新计算。"
         )
     } else {
         t!(
@@ -163,7 +196,7 @@ async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Su
             let result = if is_stopped {
                 Err(Problem::upstream(t!("not tried, because a broker failed", "Broker 出错，未尝试发送")))
             } else {
-                send_copy(&reader, &search, message, is_group_only).await
+                send_copy(&reader, &resender, message, destination(group.as_deref())).await
             };
             // Stop after a broker error, because every further message would wait for the same timeout.
             is_stopped = result.as_ref().is_err_and(|problem| problem.status.is_server_error());
@@ -173,43 +206,41 @@ async fn send_again(ctx: &RequestContext, mut preview: Preview, messages: Vec<Su
     })
 }
 
-async fn send_copy(reader: &Reader, search: &Search, summary: &Summary, is_group_only: bool) -> Result<Text> {
-    let topic = summary
-        .first_topic
-        .as_deref()
-        .ok_or_else(|| Problem::conflict(t!("its original topic is unknown", "无法确定其原始主题")))?;
-    let is_letter = summary.topic.starts_with(DLQ_PREFIX);
-    if is_letter && reader.was_resent(search, summary).await? {
+async fn send_copy(
+    reader: &Reader,
+    resender: &Resender,
+    summary: &Summary,
+    to: Destination<'_>,
+) -> Result<Text> {
+    let record = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
+    if was_resent(&resender.search, &record).await.map_err(|error| explain(error.into()))? {
         return Ok(t!("was resent before", "此前已重发"));
     }
-    let message = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
-    check(&message, &[]).map_err(Text::verbatim).map_err(Problem::conflict)?;
-    check_target(reader, topic).await?;
-    if is_group_only {
-        send_to_group(reader, summary, false).await?;
-        return Ok(stored(&summary.broker, &summary.copy_id));
-    }
-    let source =
-        verify(search, &message, topic).await.map_err(|error| Problem::upstream(Text::verbatim(error)))?;
-    let source = source.ok_or_else(|| {
-        Problem::conflict(t!(
-            "{why}; if it belongs there, use gantry message resend ID --to {topic}",
-            "{why}；如果确认它属于该主题，请运行 gantry message resend ID --to {topic}",
-            why = Text::verbatim(unverified(topic))
-        ))
-    })?;
-    deliver(reader, if is_letter { copy_id(&message) } else { unique_key() }, &to_new_message(&source, topic))
+
+    let prepared = resender
+        .prepare(&record, to)
         .await
+        .map_err(|error| Problem { may_be_done: false, ..explain(error) })?;
+    match resender.send(&prepared).await.map_err(explain)? {
+        Some(receipt) => stored_in_topic(receipt),
+        None => Ok(stored(&summary.broker, &prepared.new_id)),
+    }
 }
 
 /// Returns why some dead letters cannot be resent to their group. Fails if none can.
-async fn check_group(reader: &Reader, letters: &[Summary]) -> Result<BTreeSet<Text>> {
-    // The result depends only on the broker group and the topic.
+async fn check_group(
+    reader: &Reader,
+    resender: &Resender,
+    letters: &[Summary],
+    group: &str,
+) -> Result<BTreeSet<Text>> {
+    // The result mostly depends on the broker group and the topic.
     let samples: BTreeMap<_, _> =
         letters.iter().map(|letter| ((&letter.broker, &letter.first_topic), letter)).collect();
     let mut problems = Vec::new();
     for letter in samples.values() {
-        problems.extend(send_to_group(reader, letter, true).await.err());
+        let record = reader.message(&letter.topic, &letter.broker, letter.log_offset).await?;
+        problems.extend(resender.prepare(&record, Destination::Group(group)).await.err().map(explain));
     }
     match problems.first() {
         Some(first) if problems.len() == samples.len() => Err(first.clone()),
@@ -220,21 +251,19 @@ async fn check_group(reader: &Reader, letters: &[Summary]) -> Result<BTreeSet<Te
     }
 }
 
-async fn send_to_group(reader: &Reader, letter: &Summary, dry_run: bool) -> Result<()> {
-    let Some(group) = letter.topic.strip_prefix(DLQ_PREFIX) else {
-        return Err(Problem::invalid(t!(
-            "to is \"group\", but the message is not a dead letter; choose topic",
-            "to 的值为 \"group\"，但这不是死信消息；请改用 topic"
-        )));
-    };
-    let new_id = letter.copy_id.as_str().into();
-    let request = ResendDeadLetter { group: group.into(), offset: letter.log_offset, new_id, dry_run };
-    let cluster = reader.cluster().await?;
-    let sent = resend_to_group(reader.connections(), &cluster.brokers, &letter.broker, &request).await;
-    sent.map_err(|error| match error {
-        ResendError::Undeliverable(why) => Problem::conflict(Text::verbatim(why)),
-        ResendError::Failed(error) => error.into(),
-    })
+fn explain(error: ResendError) -> Problem {
+    match error {
+        ResendError::Refused(ref why @ Refusal::NoOriginal(ref topic)) => Problem::conflict(t!(
+            "{why}; if it belongs there, use gantry message resend ID --to {topic}",
+            "{why}；如果确认它属于该主题，请运行 gantry message resend ID --to {topic}",
+            why = Text::of(why)
+        )),
+        ResendError::Refused(why @ Refusal::NoTopic(_)) => Problem::not_found(Text::of(&why)),
+        ResendError::Refused(why) => Problem::conflict(Text::of(&why)),
+        ResendError::Lookup(error) => Problem { may_be_done: false, ..error.into() },
+        ResendError::Admin(error) => error.into(),
+        ResendError::Send(error) => error.into(),
+    }
 }
 
 /// Loads the message at `location`, which has the form `LOG_OFFSET@BROKER`.
@@ -248,28 +277,11 @@ async fn load_stored(ctx: &RequestContext, topic: &str, location: &str) -> Resul
     ctx.reader().message(topic, broker, number("message", offset)?).await
 }
 
-/// Rejects system topics, and missing topics, which a send would create automatically.
-async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
-    ensure_user_topic(reader, topic).await?;
-    match reader.routes.refresh(topic).await {
-        Err(error @ client::routes::RouteError::NoTopic(_)) => Err(Problem::not_found(Text::of(&error))),
-        route => Ok(route.map(drop)?),
-    }
-}
-
 fn stored(broker: &str, id: &str) -> Text {
     t!("stored on {broker} as {id}", "已存储到 {broker}，消息 ID 为 {id}")
 }
 
-/// Sends without retries, because a failed retry could hide that the first attempt was stored.
-async fn deliver(reader: &Reader, id: String, message: &Message) -> Result<Text> {
-    let options = ProducerOptions {
-        group: PRODUCER_GROUP.to_owned(),
-        retries: 0,
-        timeout: 2 * client::broker::TIMEOUT,
-        ..ProducerOptions::default()
-    };
-    let receipt = Producer::new(reader.routes.clone(), options).send_as(id, message).await?;
+fn stored_in_topic(receipt: Receipt) -> Result<Text> {
     let stored = stored(&receipt.broker_name, &receipt.id);
     match receipt.sent.durability {
         Durability::AsConfigured => Ok(stored),

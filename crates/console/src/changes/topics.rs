@@ -139,7 +139,9 @@ pub async fn put(ctx: &RequestContext, is_new: bool) -> Result<Change> {
                         "预览之后主题已被修改，请重新预览"
                     ))));
                 }
-                broker::create_topic(&client, after).await.map(|()| Ok(describe(after)))
+                broker::create_topic(&client, after)
+                    .await
+                    .map(|()| Ok(describe_result(before.as_ref(), after)))
             };
             let response = broker.call_master(reader.connections(), "write the topic", put).await;
             outcomes
@@ -253,6 +255,15 @@ fn edited(
     config
 }
 
+fn describe_result(before: Option<&TopicConfig>, after: &TopicConfig) -> Text {
+    let editable = |config: &TopicConfig| (config.read_queue_nums, config.write_queue_nums, config.perm);
+    if before.map(editable) == Some(editable(after)) {
+        t!("unchanged", "没有变化")
+    } else {
+        describe(after)
+    }
+}
+
 fn describe(config: &TopicConfig) -> Text {
     let queues = t!(
         "{write} write and {read} read queues",
@@ -285,5 +296,8 @@ mod tests {
         assert_eq!(edited(&update, None, Some(&existing), true), fifo(config(2, 2)));
         assert_eq!(edited(&update, Some(&existing), None, true), config(8, 2));
         assert_eq!(edited(&update, Some(&existing), None, false), config(8, 8));
+
+        assert_eq!(describe_result(Some(&existing), &config(8, 8)).english(), "unchanged");
+        assert_ne!(describe_result(Some(&existing), &config(8, 2)).english(), "unchanged");
     }
 }

@@ -81,7 +81,11 @@ pub async fn put(ctx: &RequestContext) -> Result<Change> {
             ),
         )
     };
-    let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await.map(|()| true);
+    let put = async move |client: Client| {
+        let before = users::get_user(&client, &user.username, TIMEOUT).await?;
+        let is_change = before.is_none_or(|before| client::users::changes_user(&user, &before));
+        users::put_user(&client, &user, TIMEOUT).await.map(|()| is_change)
+    };
     on_all_masters(ctx, title, effect, exists, put).await
 }
 
@@ -89,7 +93,11 @@ pub async fn delete(ctx: &RequestContext) -> Result<Change> {
     let name = ctx.fields.required("user")?.to_owned();
     ensure_unmanaged(ctx, USER, &name, how_to_delete())?;
     let title = t!("Delete user {name}", "删除用户 {name}");
-    let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await.map(|()| true);
+    let delete = async move |client: Client| {
+        // Brokers also confirm the deletion of a user that they do not have.
+        let is_missing = matches!(users::get_user(&client, &name, TIMEOUT).await, Ok(None));
+        users::delete_user(&client, &name, TIMEOUT).await.map(|()| !is_missing)
+    };
     on_all_masters(
         ctx,
         title,
@@ -145,7 +153,15 @@ pub async fn grant(ctx: &RequestContext) -> Result<Change> {
         decision == DENY,
     );
     let acl = users::custom_acl(name, entry);
-    let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await.map(|()| true);
+    let name = name.to_owned();
+    let put = async move |client: Client| {
+        // Brokers normalize an entry, so it cannot be compared with the request.
+        let before = users::get_acl(&client, &name, TIMEOUT).await.ok();
+        users::put_acl(&client, &acl, TIMEOUT).await?;
+        Ok::<_, RequestError>(
+            before.is_none() || before != users::get_acl(&client, &name, TIMEOUT).await.ok(),
+        )
+    };
     on_all_masters(
         ctx,
         title,

@@ -59,13 +59,11 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
     let reader = ctx.reader();
     let found = reader.browse(&dlq_topic(group), &Filter::read(&ctx.fields)?).await?;
     ctx.record_warnings(&found.warnings);
-    let (search, mut letters, mut is_reachable) = (Search::start(&reader.routes).await?, Vec::new(), true);
-    for letter in &found.messages {
-        // Stop querying after the first failure, so that an unavailable broker causes only one timeout.
-        let sent = if is_reachable { ctx.optional(reader.was_resent(&search, letter).await) } else { None };
-        is_reachable = sent.is_some();
-        letters.push((letter, sent));
-    }
+    let search = Search::start(&reader.routes).await?;
+    let letters =
+        Vec::from_iter(found.messages.iter().zip(
+            reader.were_resent(&search, &found.messages).await.into_iter().map(|sent| ctx.optional(sent)),
+        ));
     let rows = table(
         &[
             t!("Dead-lettered", "进入死信队列时间"),

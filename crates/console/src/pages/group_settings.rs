@@ -35,6 +35,7 @@ pub fn settings_card(ctx: &RequestContext, name: &str, group: &GroupDescription)
                 Some((_, settings)) if is_uniform => { dt { (t!("Now", "当前")) } dd { (settings) } },
                 Some(_) => { @for (broker, settings) in &described { dt translate="no" { (broker) } dd { (settings) } } },
             } }
+            p.empty { (t!("The retry limit applies to gRPC and JMS consumers. Other consumers set their own.", "最大重试次数适用于 gRPC 和 JMS 消费者，其他消费者使用各自设置的次数。")) }
             @if !is_system_group(name) {
                 (change(ctx, "change-group", &[("group", name)], html! { (fields(None)) button { (t!("Change…", "修改…")) } }))
             }

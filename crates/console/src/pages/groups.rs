@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use admin::groups::diagnosis::{Cause, FailureRate, Failures, Obstacle, diagnose, queue_of};
+use admin::groups::list::Condition;
 use admin::groups::members::{Member, Members};
 use admin::groups::rates::Rates;
 use admin::groups::{GroupDescription, Position, is_system_group};
 use client::now_ms;
 use maud::{Markup, html};
 use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::subscriptions::LossCount;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
@@ -15,7 +18,6 @@ use serde_json::{Value, json};
 use super::group_settings;
 use crate::changes::owners::{GROUP, owner};
 use crate::context::{Page, RequestContext};
-use crate::diagnosis::{FailureRate, Failures, assigned_consumer, diagnose};
 use crate::problem::Result;
 use crate::reading::groups::GroupSummary;
 use crate::text::{Text, t};
@@ -44,6 +46,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
         t!("Topics", "主题"),
         t!("Consumers", "消费者"),
         t!("#Lag", "堆积量"),
+        t!("#Oldest has waited", "最长等待时间"),
         t!("#Consumed/s", "消费 TPS"),
         t!("#Failure rate", "失败率"),
     ];
@@ -53,8 +56,12 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
             (table(&columns, if_empty, html! {
                 @for group in &page.rows { tr {
                     td { (link("groups", &group.group)) }
-                    td.wrap.list { @for topic in &group.topics { (link("topics", topic)) " " } }
-                    td { (consumers(group)) } td.n { (count(group.lag)) }
+                    td.wrap.list {
+                        @for topic in group.topics.iter().filter(|topic| !group.abandoned_topics.contains(topic)) { (link("topics", topic)) " " }
+                        @for topic in &group.abandoned_topics { .muted { span translate="no" { (topic) } " " (t!("(no longer read)", "（已不再消费）")) } }
+                    }
+                    td { (consumers(group)) @if let Some(client) = &group.client { .muted.short translate="no" title=(client) { (client) } } }
+                    td.n { (count(group.lag)) } td.n { (waited(group)) }
                     @if group.consumers == 0 { td.n.muted { "–" } td.n.muted { "–" } } @else {
                         td.n { (rate(group.rate)) } td.n { (or_unknown(group.rate.map(|_| failure_rate(group.failed_percent)))) }
                     }
@@ -68,43 +75,54 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     Ok(Page::live(t!("Consumer groups", "消费者组"), json, html))
 }
 
-/// Renders the state of a consumer group's consumers. It is green only if they are connected and known to mostly
-/// succeed.
+/// Renders the state of a consumer group's consumers. It is green only if they keep up and are known to mostly succeed.
 pub fn consumers(group: &GroupSummary) -> Markup {
-    match (group.consumers, group.failures) {
-        (0, _) => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, t!("Offline", "离线")),
-        (online, _) if !group.enabled => {
-            badge(Tone::Warn, t!("{online} online, disabled", "{online} 个在线，已禁止消费"))
+    let online = match group.consumers {
+        0 if matches!(group.condition, Condition::Offline | Condition::Paused) => t!("Offline", "离线"),
+        0 => t!("Online", "在线"),
+        count => t!("{count} online", "{count} 个在线"),
+    };
+    match (group.condition, group.failures) {
+        (Condition::Offline, _) => badge(if group.lag > Some(0) { Tone::Warn } else { Tone::Plain }, online),
+        (Condition::Paused, _) => badge(Tone::Warn, t!("{online}, disabled", "{online}，已禁止消费")),
+        (Condition::Stuck, _) => badge(Tone::Bad, t!("{online}, stuck", "{online}，消费停滞")),
+        (Condition::Failing, _) => badge(Tone::Bad, t!("{online}, failing", "{online}，消费失败")),
+        (Condition::Slow, _) => badge(Tone::Warn, t!("{online}, slow", "{online}，消费缓慢")),
+        (Condition::Behind, _) => badge(Tone::Warn, t!("{online}, behind", "{online}，消费落后")),
+        (Condition::Broadcasting, _) => {
+            badge(Tone::Plain, t!("{online}, broadcasting", "{online}，广播消费"))
         }
-        (online, Some(Failures::Most)) => {
-            badge(Tone::Bad, t!("{online} online, failing", "{online} 个在线，消费失败"))
-        }
-        (online, Some(Failures::Some)) => {
-            badge(Tone::Warn, t!("{online} online, some failures", "{online} 个在线，部分失败"))
-        }
-        (online, Some(Failures::Few)) => badge(Tone::Good, t!("{online} online", "{online} 个在线")),
-        (online, None) => {
-            badge(Tone::Plain, t!("{online} online, failures unknown", "{online} 个在线，失败率未知"))
-        }
+        (Condition::Ok, Some(Failures::Few)) => badge(Tone::Good, online),
+        (Condition::Ok, Some(_)) => badge(Tone::Warn, t!("{online}, some failures", "{online}，部分失败")),
+        (Condition::Ok, None) => badge(Tone::Plain, t!("{online}, failures unknown", "{online}，失败率未知")),
     }
+}
+
+/// Renders the age of a consumer group's oldest unread message.
+pub fn waited(group: &GroupSummary) -> Markup {
+    or_unknown((group.lag == Some(0) || group.oldest_ms.is_some()).then(|| elapsed(group.oldest_ms)))
 }
 
 pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
     let (group, members) = (ctx.reader().group(name).await?, ctx.reader().members(name).await?);
     let described = &group.described;
     let lag = (members.message_model != MessageModel::Broadcasting).then_some(group.lag);
-    let rates = match lag {
-        Some(_) => ctx.optional(ctx.reader().rates(name, described).await),
-        None => None,
-    };
+    let rates = described.summary.rates;
+    if rates.is_none() && lag.is_some() && !described.summary.lacks_stalls {
+        ctx.record_warnings(&[t!(
+            "the rates of consumer groups need the {action} permission on the cluster",
+            "查看消费 TPS 和失败率需要集群的 {action} 权限",
+            action = "Get"
+        )]);
+    }
     let (consumed, failed) =
-        (rates.as_deref().map(Rates::consumed_per_second), rates.as_deref().map(Rates::failed_per_second));
-    let failed_percent = rates.as_deref().and_then(Rates::failed_percent);
-    let causes = diagnose(described, &members, rates.as_deref().map(FailureRate::of), now_ms());
-    let oldest = lag.and(described.queues.iter().filter_map(|(_, since)| *since).min());
+        (rates.as_ref().map(Rates::consumed_per_second), rates.as_ref().map(Rates::failed_per_second));
+    let failed_percent = rates.as_ref().and_then(Rates::failed_percent);
+    let causes = diagnose(described, &members, rates.as_ref().map(FailureRate::of), now_ms());
+    let oldest = lag.and(described.read_queues().filter_map(|(_, since)| *since).min());
     let owner = ctx.optional(owner(ctx, GROUP, name)).flatten();
     let json = json!({
-        "group": name, "lag": lag, "oldest_ms": oldest, "causes": causes, "lag_history": group.lag_history, "settings": described.settings,
+        "group": name, "lag": lag, "oldest_ms": oldest, "causes": Vec::from_iter(causes.iter().map(cause_json)), "lag_history": group.lag_history, "settings": described.settings,
         "queues": Vec::from_iter(described.queues.iter().map(|(at, since)| queue_json(at, *since, &members))),
         "consumers": Vec::from_iter(members.members.iter().map(member_json)),
         "rate": consumed, "failed_rate": failed, "failed_percent": failed_percent, "owner": owner,
@@ -117,7 +135,7 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
             @if let Some(owner) = &owner { (badge(Tone::Plain, t!("Managed by {owner}", "由 {owner} 管理"))) }
         }
         .stack {
-            @for cause in &causes { (notice(if cause.is_severe { Tone::Bad } else { Tone::Warn }, cause.message.clone(), cause.action.clone())) }
+            @for cause in &causes { (cause_notice(ctx, name, cause)) }
             @for (topic, count) in &group.warnings.deleted_unread { (deleted_unread_notice(topic, *count, now_ms())) }
             @for (topic, count) in &group.warnings.skipped { p.muted { (skipped_text(topic, *count, now_ms())) } }
             @for broker in &described.without_master {
@@ -147,6 +165,43 @@ pub async fn show(ctx: &RequestContext, name: &str) -> Result<Page> {
         }
     };
     Ok(Page::live(Text::verbatim(name), json, html))
+}
+
+fn cause_json(cause: &Cause) -> Value {
+    let mut shown =
+        json!({ "reason": cause.reason(), "message": Text::of(cause), "action": Text::advice(cause) });
+    if let Cause::Stuck { at, obstacle } = cause {
+        shown["stuck"] = json!({
+            "why": obstacle.name(), "topic": at.topic, "broker": at.broker, "queue": at.queue, "offset": at.offset, "client": at.client,
+        });
+    }
+    shown
+}
+
+fn cause_notice(ctx: &RequestContext, group: &str, cause: &Cause) -> Markup {
+    html! { .notice.(if cause.is_severe() { Tone::Bad } else { Tone::Warn }) {
+        strong { (Text::of(cause)) }
+        p { (Text::advice(cause)) }
+        @match cause {
+            Cause::Stuck { at, obstacle: Obstacle::PoisonMessage | Obstacle::NotFinished } => .actions {
+                a.button href=(message_path(&queue_of(at), at.offset)) { (t!("Show the message", "查看该消息")) }
+                @let fields = [("group", group), ("topic", &at.topic), ("broker", &at.broker), ("queue", &at.queue.to_string()), ("offset", &at.offset.to_string())];
+                (change(ctx, "skip-message", &fields, html! { button { (t!("Skip this message…", "跳过这条消息…")) } }))
+            },
+            Cause::Abandoned { topic } => .actions {
+                (change(ctx, "delete-offsets", &[("group", group), ("topic", topic)], html! { button { (t!("Delete these offsets…", "删除这些消费位点…")) } }))
+            },
+            _ => {}
+        }
+    } }
+}
+
+fn message_path(MessageQueue { topic, broker_name, queue_id }: &MessageQueue, offset: i64) -> String {
+    format!(
+        "/messages?topic={}&broker={}&queue={queue_id}&offset={offset}",
+        encode(topic),
+        encode(broker_name)
+    )
 }
 
 fn loss_json((topic, count): (&String, &LossCount)) -> Value {
@@ -219,6 +274,9 @@ fn member_table(members: &Members) -> Markup {
             t!("Language", "语言"),
             t!("Subscriptions", "订阅关系"),
             t!("#Queues", "队列数"),
+            t!("#Consumed/s", "消费 TPS"),
+            t!("#Failed/s", "失败 TPS"),
+            t!("#Time per call, ms", "处理耗时（毫秒）"),
         ],
         t!("No consumer is connected.", "没有在线的消费者。"),
         html! {
@@ -228,6 +286,9 @@ fn member_table(members: &Members) -> Markup {
                     @for (topic, expression) in &info.subscriptions { div translate="no" { (topic) " " code { (expression) } } }
                 }))) }
                 td.n { (count(member.running_info.as_ref().map(|info| info.queues.len() as i64))) }
+                @let info = member.running_info.as_ref();
+                td.n { (rate(info.and_then(|info| info.consumed_per_second))) } td.n { (rate(info.and_then(|info| info.failed_per_second))) }
+                td.n { (rate(info.and_then(|info| info.processing_ms))) }
             } }
         },
     )
@@ -247,12 +308,12 @@ fn queue_table(group: &GroupDescription, members: &Members) -> Markup {
         &columns,
         t!("It has not consumed a topic yet.", "尚未消费任何主题。"),
         html! {
-            @for (at, since) in &group.queues { tr {
+            @for (at, since) in group.read_queues() { tr {
                 td { (link("topics", &at.topic)) } td translate="no" { (at.broker_name) " / " (at.queue_id) }
-                td translate="no" { (assigned_consumer(members, at).unwrap_or("–")) }
+                td translate="no" { (members.assigned_consumer(&at.queue()).unwrap_or("–")) }
                 td.n { (count(at.next())) } td.n { (count(at.max_offset)) } td.n { (count(at.lag())) }
                 td.n { @if since.is_none() { "–" } @else {
-                    a href={ "/messages?topic=" (encode(&at.topic)) "&broker=" (encode(&at.broker_name)) "&queue=" (at.queue_id) "&offset=" (at.next()) } { (ago(*since)) }
+                    a href=(message_path(&at.queue(), at.oldest())) { (ago(*since)) }
                 } }
             } }
         },
@@ -262,13 +323,17 @@ fn queue_table(group: &GroupDescription, members: &Members) -> Markup {
 fn queue_json(at: &Position, since: Option<i64>, members: &Members) -> Value {
     json!({
         "topic": at.topic, "broker": at.broker_name, "queue": at.queue_id, "offset": at.committed,
-        "max_offset": at.max_offset, "lag": at.lag(), "oldest_ms": since, "held_by": assigned_consumer(members, at),
+        "max_offset": at.max_offset, "lag": at.lag(), "oldest_ms": since, "held_by": members.assigned_consumer(&at.queue()),
     })
 }
 
 fn member_json(member: &Member) -> Value {
-    let subscriptions = member.running_info.as_ref().map(|info| &info.subscriptions);
-    json!({ "id": member.id, "addresses": member.addresses, "language": member.language, "subscriptions": subscriptions })
+    let info = member.running_info.as_ref();
+    json!({
+        "id": member.id, "addresses": member.addresses, "language": member.language, "subscriptions": info.map(|it| &it.subscriptions),
+        "rate": info.and_then(|it| it.consumed_per_second), "failed_rate": info.and_then(|it| it.failed_per_second),
+        "processing_ms": info.and_then(|it| it.processing_ms),
+    })
 }
 
 #[cfg(test)]
@@ -280,15 +345,10 @@ mod tests {
     async fn unknown_failures_are_not_green() {
         let is_green = async |failures| {
             let group = GroupSummary {
-                group: "g".into(),
-                topics: Vec::new(),
                 consumers: 1,
-                lag: Some(0),
-                enabled: true,
-                rate: None,
-                failed_rate: None,
-                failed_percent: None,
+                condition: Condition::Ok,
                 failures,
+                ..GroupSummary::of("g", &Default::default())
             };
             Language::English.scope(async { consumers(&group).into_string().contains("good") }).await
         };

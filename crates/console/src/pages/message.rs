@@ -1,58 +1,60 @@
-//! The page of one message, with its consumption status in each group.
+//! The page of one message, with its history.
 
 use std::collections::BTreeMap;
 
 use admin::format;
-use admin::origin::describe_origin;
-use admin::tracks::{State, Track};
+use admin::history::{Outcome, Track};
 use maud::{Markup, html};
 use protocol::properties::names;
 use serde_json::json;
 
+use super::message_history;
 use crate::context::{Page, RequestContext};
 use crate::problem::Result;
 use crate::reading::messages::Summary;
 use crate::text::{Text, t};
 use crate::url::{encode, number};
 use crate::view::forms::change;
-use crate::view::{Tone, badge, body, card, link, notice, or_unknown, pairs, table, time};
+use crate::view::{Tone, body, card, link, notice, or_unknown, pairs, time};
 
 pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &str) -> Result<Page> {
     let message = ctx.reader().message(topic, broker, number("offset", log_offset)?).await?;
-    let tracks = ctx.optional(ctx.reader().tracks(&message).await).map(|tracks| {
-        ctx.record_warnings(&Vec::from_iter(tracks.unreachable.iter().map(Text::of)));
-        tracks.groups
-    });
+    let history = ctx.optional(ctx.reader().message_history(&message).await);
+    let history = history.as_ref();
+    if let Some(history) = history {
+        ctx.record_warnings(&Vec::from_iter(history.unreachable.iter().map(Text::of)));
+        ctx.record_warnings((history.denied_groups > 0).then(Text::denied_groups).as_slice());
+    }
+
     let (summary, (body_card, json_form)) = (Summary::of(&message), body_card(ctx, &message.body)?);
     let is_truncated = message.body.len() > body::MAX_SHOWN;
     let properties: BTreeMap<String, String> = message.properties.iter().cloned().collect();
-    let track_json = |track: &Track| json!({ "group": track.group, "state": state(track).0, "failed": track.failed, "clients": track.clients });
     let (trace, trace_card) = super::trace::section(ctx, &message.id).await;
     let json = json!({
         "message": summary, "offset_id": message.offset_id(), "sent_ms": message.born_timestamp, "sent_from": message.born_host,
         "properties": properties, "body": body::render(&message.body, json_form), "body_as": json_form, "body_is_cut": is_truncated, "damage": message.damage,
         "trace": trace,
-        "consumers": tracks.as_ref().map(|tracks| Vec::from_iter(tracks.iter().map(track_json))),
+        "consumers": history.map(|it| Vec::from_iter(it.groups.iter().map(Track::to_json))), "events": history.map(|it| &it.events),
+        "outcome": history.map(|it| it.outcome.name()), "why_unknown": history.and_then(|it| it.outcome.doubt()),
     });
     let resend = if topic.starts_with(protocol::names::DLQ_PREFIX) {
         super::dead_letters::resend_buttons(t!("Resend to this consumer group…", "重发给该消费者组…"), false)
     } else {
-        html! { button { (t!("Resend…", "重新发送…")) } }
+        html! { button { (t!("Resend to all consumer groups…", "重发给所有消费者组…")) } }
     };
     let html = html! {
         .actions {
-            (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], resend))
+            @if history.is_none_or(|history| history.outcome == Outcome::Stored) {
+                (change(ctx, "resend", &[("topic", topic), ("message", &format!("{log_offset}@{broker}"))], resend))
+            }
             a.button href={ (summary.path) "/body" } download={ (topic) "-" (message.queue_id) "-" (message.queue_offset) ".bin" } { (t!("Download body", "下载消息体")) }
             a.button href={ "/messages?q=" (encode(&message.id)) } { (t!("All records with this ID", "该 ID 的全部记录")) }
         }
         @if let Some(damage) = message.damage { (notice(Tone::Bad, t!("The body is shown as it is stored", "消息体按存储的原始字节显示"), Text::of(&damage))) }
+        @if let Some(history) = history { (message_history::outcome(history)) }
+        (card(t!("Who has consumed it", "消费情况"), or_unknown(history.map(|history| message_history::groups(ctx, history)))))
         .columns {
-            (card(t!("Who has consumed it", "消费情况"), or_unknown(tracks.map(|tracks| table(&[t!("Consumer group", "消费者组"), t!("State", "状态"), t!("#Failures", "失败次数")], t!("No consumer group subscribes to this topic.", "暂无消费者组订阅该主题。"), html! {
-                @for track in &tracks {
-                    @let (_, tone, words) = state(track);
-                    tr { td { (link("groups", &track.group)) } td { (badge(tone, words)) } td.n { (track.failed) } }
-                }
-            })))))
+            (card(t!("History", "消息历史"), or_unknown(history.map(message_history::events))))
             (card(t!("Details", "详情"), html! { dl.pairs {
                 dt { (t!("Topic", "主题")) } dd { (link("topics", topic)) }
                 dt { (t!("Position", "位置")) } dd { (t!("{broker}, queue {queue}, offset {offset}", "{broker}，队列 {queue}，位点 {offset}", queue = message.queue_id, offset = message.queue_offset)) }
@@ -63,7 +65,6 @@ pub async fn show(ctx: &RequestContext, topic: &str, broker: &str, log_offset: &
                 }
                 dt { (t!("Producer address", "生产者地址")) } dd { (message.born_host.ip().to_string()) }
                 dt { (t!("Offset message ID", "位点消息 ID")) } dd.mono { (message.offset_id()) }
-                @if let Some(origin) = describe_origin(&message) { dt { (t!("History", "来源")) } dd.sentence { (Text::verbatim(origin)) } }
             } }))
         }
         (body_card)
@@ -91,19 +92,4 @@ pub fn body_card<'a>(ctx: &'a RequestContext, bytes: &[u8]) -> Result<(Markup, &
         card(t!("Body, {size}", "消息体，{size}", size = format::bytes(bytes.len() as i64)), content),
         json_form,
     ))
-}
-
-/// Returns the state's JSON value (as in `gantry message consumers`), its badge tone and its label.
-fn state(track: &Track) -> (&'static str, Tone, Text) {
-    match track.state {
-        State::Consumed => ("consumed", Tone::Good, t!("Consumed", "已消费")),
-        State::Retrying => ("tried_again", Tone::Warn, t!("Failed, will be retried", "消费失败，等待重试")),
-        State::DeadLetter => ("dead_letter", Tone::Bad, t!("Dead-lettered", "已进入死信队列")),
-        State::Filtered => ("filtered", Tone::Plain, t!("Filtered out by tag", "已被 Tag 过滤")),
-        State::NotYet => ("not_yet", Tone::Plain, t!("Not consumed yet", "未消费")),
-        State::NotOnline => {
-            ("not_online", Tone::Warn, t!("Not consumed, consumers offline", "未消费，消费者不在线"))
-        }
-        State::Broadcast => ("broadcast", Tone::Plain, t!("Unknown: broadcast mode", "广播消费，状态未知")),
-    }
 }

@@ -22,13 +22,18 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     let (term, topic, names) = (fields.get("q"), fields.get("topic"), reader.topic_names().await?);
     let has_filter = Filter::has_text_or_position(fields);
     let (found, if_empty) = match (term, topic) {
-        (Some(_), _) => (
-            reader.find_by_term(&reader.cluster().await?.brokers, fields).await?,
-            t!(
-                "No message with exactly this ID or key was found. It may have expired.",
-                "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
-            ),
-        ),
+        (Some(_), _) => {
+            let found = reader.find_by_term(&reader.cluster().await?.brokers, fields).await?;
+            let if_empty = if found.warnings.is_empty() {
+                t!(
+                    "No message with exactly this ID or key was found. It may have expired.",
+                    "没有找到与该 ID 或 Key 完全匹配的消息，消息可能已过期。"
+                )
+            } else {
+                t!("No message was found, but the search is incomplete.", "没有找到消息，但查询并不完整。")
+            };
+            (found, if_empty)
+        }
         (None, Some(topic)) => (
             reader.browse(topic, &Filter::read(fields)?).await?,
             t!("No message was found.", "没有找到消息。"),

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::groups::list::Condition;
 use admin::health::{Notice, NoticeCause};
 use maud::{Markup, html};
 use serde_json::json;
@@ -25,10 +26,22 @@ const TOP: usize = 5;
 
 pub async fn show(ctx: &RequestContext) -> Page {
     let reader = ctx.reader();
-    let (health, groups, letters, resource) =
-        tokio::join!(reader.health(), reader.groups(), reader.dead_letters(), resource::read(ctx));
+    // A script wants the whole result, and a person first wants to know whether the cluster is healthy.
+    let backlog =
+        async { if ctx.wants_json { Some(reader.backlog().await) } else { reader.backlog_if_ready().await } };
+    let (health, backlog, resource) = tokio::join!(reader.health(), backlog, resource::read(ctx));
     let (healthy, banner) = health_banner(health.as_deref(), resource.as_deref());
-    let (health, groups, letters) = (ctx.optional(health), ctx.optional(groups), ctx.optional(letters));
+    let health = ctx.optional(health);
+    let groups = backlog.as_ref().and_then(|backlog| ctx.optional(backlog.groups.clone()));
+    let letters = backlog.as_ref().and_then(|backlog| ctx.optional(backlog.dead_letters.clone()));
+    let or_loading = |value: Markup| {
+        if backlog.is_some() {
+            value
+        } else {
+            html! { span.unknown aria-busy="true" { (t!("loading", "加载中")) } }
+        }
+    };
+
     let managed = brokers::managed(health.as_deref(), resource.as_deref());
     // The page of the brokers says why the controllers cannot be read.
     let elections = match &health {
@@ -44,10 +57,14 @@ pub async fn show(ctx: &RequestContext) -> Page {
     let (lag, lag_history) = groups.map(|list| (Some(list.lag), &list.lag_history[..])).unwrap_or_default();
     let behind = groups.map(|list| furthest_behind(&list.groups));
     let failing = groups.map(|list| Vec::from_iter(list.groups.iter().filter(|group| group.is_failing())));
+    let stuck = groups
+        .map(|list| Vec::from_iter(list.groups.iter().filter(|group| group.condition == Condition::Stuck)));
+    let letters = letters.as_deref().inspect(|letters| ctx.record_warnings(&letters.warnings));
+    let dead: Option<i64> = letters
+        .filter(|it| it.warnings.is_empty())
+        .and_then(|it| it.topics.iter().map(|size| size.messages).sum());
     let letters =
-        letters.inspect(|letters| ctx.record_warnings(&letters.warnings)).map(|letters| letters.topics);
-    let dead: Option<i64> =
-        letters.as_ref().and_then(|letters| letters.iter().map(|size| size.messages).sum());
+        letters.map(|letters| &letters.topics[..]).filter(|topics| dead.is_some() || !topics.is_empty());
     let rows = status.iter().flat_map(|status| &status.rows);
     let mut fullest = Vec::from_iter(rows.map(|row| Broker::new(row, managed)));
     fullest.sort_by_key(|broker| Reverse(broker.row.disk_used_percent));
@@ -57,25 +74,26 @@ pub async fn show(ctx: &RequestContext) -> Page {
         "healthy": healthy, "problems": status.map(|status| &status.problems), "attention": status.map(|status| &status.attention),
         "kubernetes": resource.as_ref().map(|resource| &resource.explanation), "rate_in": rate_in, "rate_out": rate_out,
         "lag": lag, "lag_history": lag_history, "behind": behind, "dead_letters": dead, "fullest": fullest,
-        "failing": failing, "recent_failover": failover,
+        "failing": failing, "stuck": stuck, "recent_failover": failover,
     });
     let html = html! {
         (banner)
         .columns {
-            @if let Some(failing) = failing.filter(|failing| !failing.is_empty()) { (failing_notice(&failing)) }
+            @if let Some(failing) = failing.filter(|failing| !failing.is_empty()) { (groups_notice(t!("Consumer groups fail on most messages", "有消费者组的大部分消息消费失败"), &failing)) }
+            @if let Some(stuck) = stuck.filter(|stuck| !stuck.is_empty()) { (groups_notice(t!("Consumer groups are stuck", "有消费者组消费停滞"), &stuck)) }
             @if let Some(failover) = failover { (components::failover_notice(failover)) }
         }
         (tiles(&[
             (t!("Messages in/s", "生产 TPS"), now(rate_in)), (t!("Messages out/s", "消费 TPS"), now(rate_out)),
-            (t!("Consumer lag", "消息堆积量"), count(lag)), (t!("Dead letters", "死信消息"), count(dead)),
+            (t!("Consumer lag", "消息堆积量"), or_loading(count(lag))), (t!("Dead letters", "死信消息"), or_loading(count(dead))),
         ]))
         .columns {
             (card(t!("Messages per second", "每秒消息数"), chart(&[(t!("In", "生产"), rate_in), (t!("Out", "消费"), rate_out)])))
             (card(t!("Lag of all consumer groups", "全部消费者组的堆积量"), chart(&[(t!("Messages", "消息数"), lag_history)])))
         }
+        (card(t!("Consumer groups with lag", "有堆积的消费者组"), or_loading(or_unknown(groups.map(|list| lag_table(&list.groups))))))
         .columns.narrow {
-            (card(t!("Highest lag", "堆积最多的消费者组"), or_unknown(behind.as_deref().map(lag_table))))
-            (card(t!("Latest dead letters", "最新死信消息"), or_unknown(letters.as_deref().map(dead_letter_table))))
+            (card(t!("Latest dead letters", "最新死信消息"), or_loading(or_unknown(letters.map(dead_letter_table)))))
             (card(t!("Fullest disks", "使用率最高的磁盘"), table(&[t!("Broker", "Broker 节点"), t!("#Used", "使用率")], t!("No broker has responded.", "没有 Broker 响应。"), html! {
                 @for broker in &fullest { tr { td { (broker.link()) } td.n { (disk(broker.row.disk_used_percent)) } } }
             })))
@@ -151,23 +169,29 @@ fn furthest_behind(groups: &[GroupSummary]) -> Vec<&GroupSummary> {
     behind
 }
 
-fn failing_notice(failing: &[&GroupSummary]) -> Markup {
+fn groups_notice(headline: Text, groups: &[&GroupSummary]) -> Markup {
     html! { .notice.bad {
-        strong { (t!("Consumer groups fail on most messages", "有消费者组的大部分消息消费失败")) }
+        strong { (headline) }
         p.list {
-            @for group in failing.iter().take(TOP) { (link("groups", &group.group)) " " }
-            @if failing.len() > TOP { a href="/groups" { (t!("and {n} more", "及另外 {n} 个", n = failing.len() - TOP)) } }
+            @for group in groups.iter().take(TOP) { (link("groups", &group.group)) " " }
+            @if groups.len() > TOP { a href="/groups" { (t!("and {n} more", "及另外 {n} 个", n = groups.len() - TOP)) } }
         }
     } }
 }
 
-fn lag_table(behind: &[&GroupSummary]) -> Markup {
-    let columns = [t!("Consumer group", "消费者组"), t!("Consumers", "消费者"), t!("#Lag", "堆积量")];
+fn lag_table(by_urgency: &[GroupSummary]) -> Markup {
+    let behind = by_urgency.iter().filter(|group| group.lag > Some(0)).take(TOP);
+    let columns = [
+        t!("Consumer group", "消费者组"),
+        t!("Consumers", "消费者"),
+        t!("#Lag", "堆积量"),
+        t!("#Oldest has waited", "最长等待时间"),
+    ];
     table(
         &columns,
         t!("No consumer group has lag.", "所有消费者组都没有堆积。"),
         html! {
-            @for group in behind { tr { td { (link("groups", &group.group)) } td { (groups::consumers(group)) } td.n { (count(group.lag)) } } }
+            @for group in behind { tr { td { (link("groups", &group.group)) } td { (groups::consumers(group)) } td.n { (count(group.lag)) } td.n { (groups::waited(group)) } } }
         },
     )
 }

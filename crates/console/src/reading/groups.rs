@@ -3,30 +3,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use admin::groups::diagnosis::{FailureRate, Failures};
+use admin::groups::list::{Condition, Summary};
 use admin::groups::members::Members;
 use admin::groups::rates::Rates;
-use admin::groups::requests::consume_stats;
 use admin::groups::{GroupDescription, GroupWarnings, Groups, is_system_group};
-use client::replica;
-use protocol::bodies::heartbeat::MessageModel;
-use protocol::bodies::message_queue::MessageQueue;
+use admin::parallel::pipelined;
+use client::now_ms;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
-use crate::diagnosis::{FailureRate, Failures};
 use crate::history::{Point, Series};
 use crate::problem::{Problem, Result};
 use crate::text::{Text, t};
 
-/// Number of groups with the highest lag whose history is recorded even before their page is opened.
+/// Number of the most urgent groups whose history is recorded even before their page is opened.
 const MAX_CHARTED_GROUPS: usize = 20;
 
 pub struct GroupList {
-    /// Those that fail on most messages first, and then by lag.
+    /// By [`Summary::urgency`].
     pub groups: Vec<GroupSummary>,
     pub lag: i64,
     pub lag_history: Vec<Point>,
-    /// Reasons why some rates are unknown.
+    /// Reasons why the list is incomplete.
     pub warnings: Vec<Text>,
 }
 
@@ -37,6 +36,13 @@ pub struct GroupSummary {
     pub consumers: usize,
     /// `None` with broadcasting: each consumer keeps its own offsets.
     pub lag: Option<i64>,
+    /// The store time of the oldest unread message.
+    pub oldest_ms: Option<i64>,
+    #[serde(rename = "state", serialize_with = "condition_name")]
+    pub condition: Condition,
+    /// The consumer that is stuck or slow.
+    pub client: Option<String>,
+    pub abandoned_topics: Vec<String>,
     /// Whether it may consume.
     pub enabled: bool,
     /// Attempts per second. The rates are read only while consumers are connected, and not with broadcasting.
@@ -49,7 +55,33 @@ pub struct GroupSummary {
     pub failures: Option<Failures>,
 }
 
+fn condition_name<S: serde::Serializer>(
+    condition: &Condition,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    serializer.serialize_str(condition.name())
+}
+
 impl GroupSummary {
+    pub fn of(group: &str, summary: &Summary) -> GroupSummary {
+        let rates = summary.rates.as_ref();
+        GroupSummary {
+            group: group.to_owned(),
+            topics: summary.user_topics(),
+            consumers: summary.members.len(),
+            lag: summary.lag(),
+            oldest_ms: summary.age_ms().map(|age_ms| now_ms() - age_ms),
+            condition: summary.condition(),
+            client: summary.late_consumer().map(str::to_owned),
+            abandoned_topics: summary.abandoned_topics().into_iter().map(str::to_owned).collect(),
+            enabled: !summary.is_paused,
+            rate: rates.map(Rates::consumed_per_second),
+            failed_rate: rates.map(Rates::failed_per_second),
+            failed_percent: rates.and_then(Rates::failed_percent),
+            failures: rates.map(|rates| FailureRate::of(rates).level()),
+        }
+    }
+
     pub fn is_failing(&self) -> bool {
         self.failures == Some(Failures::Most)
     }
@@ -64,31 +96,21 @@ pub struct Group {
 
 impl Reader {
     pub async fn groups(&self) -> Result<Rc<GroupList>> {
-        let cluster = self.cluster().await?;
+        self.cluster().await?;
         self.cached("groups", "", LIST_TTL, async {
-            let (mut all, _) = Groups::new(self.routes.clone()).list().await?;
-            all.retain(|name, _| !is_system_group(name));
-            let (rates, warnings) = self.list_rates(&cluster, &all).await;
-            let mut groups = Vec::from_iter(all.into_iter().map(|(group, summary)| {
-                let rates: Option<&Rates> = rates.get(&group);
-                GroupSummary {
-                    group,
-                    topics: summary.user_topics(),
-                    consumers: summary.members.len(),
-                    lag: (summary.message_model != Some(MessageModel::Broadcasting)).then_some(summary.lag),
-                    enabled: summary.settings.is_none_or(|settings| settings.consume_enable),
-                    rate: rates.map(Rates::consumed_per_second),
-                    failed_rate: rates.map(Rates::failed_per_second),
-                    failed_percent: rates.and_then(Rates::failed_percent),
-                    failures: rates.map(|rates| FailureRate::of(rates).level()),
-                }
-            }));
-            groups.sort_by_key(|group| std::cmp::Reverse((group.is_failing(), group.lag)));
+            let list = Groups::new(self.routes.clone()).list().await?;
+            let mut all = Vec::from_iter(list.groups.iter().filter(|(name, _)| !is_system_group(name)));
+            all.sort_by_cached_key(|(_, summary)| summary.urgency());
+            let groups =
+                Vec::from_iter(all.into_iter().map(|(name, summary)| GroupSummary::of(name, summary)));
+            let warnings = Vec::from_iter((list.denied > 0).then(Text::denied_groups));
+
             for group in groups.iter().take(MAX_CHARTED_GROUPS) {
                 self.record(Series::Lag(group.group.clone()), group.lag.map(|lag| lag as f64));
             }
             let lag = groups.iter().filter_map(|group| group.lag).sum();
-            let lag_history = self.record(Series::TotalLag, Some(lag as f64));
+            // The series is shared by all users, so it takes and gives only the total of all groups.
+            let lag_history = self.record(Series::TotalLag, (list.denied == 0).then_some(lag as f64));
             Ok(GroupList { groups, lag, lag_history, warnings })
         })
         .await
@@ -109,7 +131,7 @@ impl Reader {
         self.cached("group", name, VALUE_TTL, async {
             let groups = Groups::new(self.routes.clone());
             let (described, warnings) = tokio::try_join!(groups.describe(name), groups.warnings(name))?;
-            let lag = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
+            let lag = described.lag();
             Ok(Group {
                 described,
                 warnings,
@@ -120,34 +142,21 @@ impl Reader {
         .await
     }
 
-    /// Returns the lag of each group of a topic. A lag is `None` if a broker fails to report it or the group has no
-    /// offsets.
+    /// Returns the lag of each group of a topic. It is `None` if it cannot be read, or the brokers do not know it.
     pub async fn lags_in(&self, name: &str) -> Result<Rc<BTreeMap<String, Option<i64>>>> {
-        let (cluster, topic) = (self.cluster().await?, self.topic(name).await?);
+        let topic = self.topic(name).await?;
+        let groups = Groups::new(self.routes.clone());
         let lag = async |group: &str| {
-            let mut lag = None;
-            for broker in &cluster.brokers {
-                let request = |client| async move { consume_stats(&client, group).await };
-                let stats = broker.call(self.connections(), "read offsets", request).await.ok()?.offset_table;
-                for queue in topic.queues.iter().filter(|queue| queue.broker == broker.name) {
-                    let key = MessageQueue {
-                        topic: name.to_owned(),
-                        broker_name: broker.name.clone(),
-                        queue_id: queue.queue,
-                    };
-                    let Some(at) = stats.get(&key) else { continue };
-                    *lag.get_or_insert(0) +=
-                        (at.broker_offset - at.consumer_offset.max(queue.min_offset)).max(0);
-                }
-            }
-            lag
+            let summary = groups.summary(group).await.ok().filter(|summary| !summary.is_broadcasting)?;
+            summary.topics.get(name).map(|topic| if topic.is_abandoned { 0 } else { topic.lag })
         };
+
         self.cached("lags", name, LIST_TTL, async {
-            let mut lags = BTreeMap::new();
-            for group in topic.groups.iter().filter(|group| !is_system_group(group)) {
-                lags.insert(group.clone(), if topic.warnings.is_empty() { lag(group).await } else { None });
-            }
-            Ok(lags)
+            let names = topic.groups.iter().filter(|group| !is_system_group(group));
+            let lags = pipelined(names, async |group| {
+                (group.clone(), if topic.warnings.is_empty() { lag(group).await } else { None })
+            });
+            Ok(BTreeMap::from_iter(lags.await))
         })
         .await
     }
@@ -163,18 +172,8 @@ impl Reader {
     /// Checks that a group exists. Apache's broker creates any group that it is queried about, which a mistyped name
     /// must not trigger.
     pub async fn check_group(&self, name: &str) -> Result<()> {
-        let cluster = self.cluster().await?;
-        let names = self.cached("configured groups", "", LIST_TTL, async {
-            let mut names = BTreeSet::new();
-            for broker in &cluster.brokers {
-                let request = |client| async move { replica::groups(&client).await };
-                let groups = broker.call(self.connections(), "list consumer groups", request).await?;
-                names.extend(groups.subscription_group_table.into_keys());
-            }
-            Ok(names)
-        });
-        match names.await {
-            Ok(names) if !names.contains(name) && !self.group_names().await?.contains(name) => {
+        match self.group_names().await {
+            Ok(names) if !names.contains(name) && !is_system_group(name) => {
                 Err(Problem::not_found(t!("consumer group {name} does not exist", "消费者组 {name} 不存在")))
             }
             // A user who may not list groups may still see their own.

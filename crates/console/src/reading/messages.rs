@@ -1,17 +1,16 @@
 //! Queries for single messages, by position, id or key, and for their consumption status. Lists hold only summaries,
 //! never bodies.
 
-use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
 use admin::broker_groups::BrokerGroup;
-use admin::search::{self, MAX_RESULTS_PER_BROKER, Search, SearchKey};
-use admin::tracks::{self, Tracks};
+use admin::history::{History, history};
+use admin::parallel::pipelined;
+use admin::search::{self, KeyQuery, Search, SearchKey};
 use client::message::{ReceivedMessage, each_record};
 use client::resend::{copy_id, original_topic};
 use protocol::codes::ResponseCode;
 use protocol::message::read_offset_msg_id;
-use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
 use protocol::properties::names;
 use serde::Serialize;
 
@@ -24,8 +23,6 @@ use crate::view::body::decode_gbk;
 
 /// Messages on one page.
 pub const MAX_MESSAGES: usize = 64;
-/// Topics that are searched when none is named; each costs every broker group a request.
-const MAX_TOPICS: usize = 2_000;
 const EXCERPT_CHARS: usize = 120;
 
 /// A message in a list.
@@ -119,17 +116,21 @@ impl Reader {
         })
     }
 
-    pub async fn tracks(&self, message: &ReceivedMessage) -> Result<Tracks> {
+    pub async fn message_history(&self, message: &ReceivedMessage) -> Result<History> {
         let _permit = self.permits.acquire().await;
-        Ok(tracks::tracks(&Search::start(&self.routes).await?, message, &[]).await?)
+        Ok(history(&Search::start(&self.routes).await?, message).await?)
     }
 
-    /// Returns whether a dead letter's resent copy exists. Fails if no copy is found while a broker group is
-    /// unavailable.
-    pub async fn was_resent(&self, search: &Search, letter: &Summary) -> Result<bool> {
+    /// Returns for each dead letter whether its resent copy exists. Fails for one whose copy is not found while a broker
+    /// group is unavailable.
+    pub async fn were_resent(&self, search: &Search, letters: &[Summary]) -> Vec<Result<bool>> {
         let _permit = self.permits.acquire().await;
-        let found = search.was_resent(&letter.copy_id, &letter.topic, letter.first_topic.as_deref()).await;
-        found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
+        pipelined(letters, async |letter| {
+            let found =
+                search.was_resent(&letter.copy_id, &letter.topic, letter.first_topic.as_deref()).await;
+            found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
+        })
+        .await
     }
 
     /// Finds the messages with the ID or key in the field `q`.
@@ -152,7 +153,6 @@ impl Reader {
         topic: Option<&str>,
         times: RangeInclusive<i64>,
     ) -> Result<SearchResults> {
-        let known = self.topic_names().await?;
         let _permit = self.permits.acquire().await;
         let mut found = SearchResults::default();
         if let Some((address, offset)) = read_offset_msg_id(term) {
@@ -161,54 +161,21 @@ impl Reader {
                 return Ok(SearchResults { messages: vec![Summary::of(message)], ..found });
             }
         }
-        // Skip the trace topic, which carries the keys of other messages. Always include the schedule topic, which not
-        // every name server lists.
-        let all = known.user_topics.iter().chain(&known.system_topics).map(String::as_str);
-        let all = all.filter(|topic| ![TRACE_TOPIC, SCHEDULE_TOPIC].contains(topic)).chain([SCHEDULE_TOPIC]);
-        let topics = topic.map_or_else(|| all.collect(), |topic| vec![topic]);
-        if topics.len() > MAX_TOPICS {
-            found.warnings.push(t!(
-                "only {MAX_TOPICS} of {all} topics were searched; name the topic",
-                "只查询了 {all} 个主题中的 {MAX_TOPICS} 个，请指定主题",
-                all = topics.len()
-            ));
-        }
-        // Brokers store ids and keys in one index, so this query finds both.
-        let key = SearchKey::Application(term.to_owned());
-        let mut is_truncated = false;
-        for broker in brokers {
-            let mut failed = None;
-            for topic in topics.iter().take(MAX_TOPICS) {
-                let query = &key.header(topic, &times);
-                let request = |client| async move { search::query(&client, query).await };
-                match broker.call(self.connections(), "search", request).await.map_err(Problem::from) {
-                    Ok(records) => {
-                        for (index, message) in each_record(&records, &broker.name).flatten().enumerate() {
-                            is_truncated |= index + 1 >= MAX_RESULTS_PER_BROKER;
-                            // The key index also returns hash collisions.
-                            let is_match = message.id == term || message.has_key(term);
-                            if is_match && times.contains(&message.store_timestamp) {
-                                found.messages.push(Summary::of(&message));
-                            }
-                        }
-                    }
-                    Err(problem) if problem.is_forbidden() => {
-                        failed = Some(t!(
-                            "topics that you may not read were not searched",
-                            "未查询你无权读取的主题"
-                        ))
-                    }
-                    Err(problem) => {
-                        failed = Some(problem.text);
-                        break;
-                    }
-                }
-                found.messages.sort_by_key(|message| Reverse((message.stored_ms, message.log_offset)));
-                is_truncated |= found.messages.len() > MAX_MESSAGES;
-                found.messages.truncate(MAX_MESSAGES);
-            }
-            found.warnings.extend(failed);
-        }
+
+        let search = Search::on(&self.routes, brokers.to_vec()).await;
+        let key = SearchKey::Any(term.to_owned());
+        let result = match topic {
+            Some(topic) => search.by_key(&KeyQuery { topics: vec![topic.to_owned()], key, times }).await,
+            None => search.in_all_topics(key, times, MAX_MESSAGES).await,
+        };
+        found.messages.extend(result.messages.iter().rev().take(MAX_MESSAGES).map(Summary::of));
+
+        let denied = || t!("topics that you may not read were not searched", "未查询你无权读取的主题");
+        found.warnings.extend(result.has_denied_topics.then(denied));
+        found.warnings.extend(
+            result.unreachable.into_iter().map(|group| Problem::from(group).explain_denial(denied()).text),
+        );
+        let is_truncated = result.is_truncated || result.messages.len() > MAX_MESSAGES;
         found.warnings.extend(is_truncated.then(|| {
             t!(
                 "older messages may have this key too; set Until to see them",

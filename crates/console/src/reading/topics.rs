@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use admin::groups::requests::groups_of;
+use admin::parallel::pipelined;
 use admin::system_topics::is_system_topic;
 use admin::topics::{Admin, find_topic};
-use admin::tracks;
 use client::survey;
 use protocol::bodies::topic_config::TopicConfig;
-use protocol::names::DLQ_PREFIX;
 use serde::Serialize;
 
 use super::{LIST_TTL, Reader, VALUE_TTL};
@@ -79,18 +79,21 @@ impl Reader {
                 newest_ms: None,
             };
             let mut sizes = TopicSizes { topics: topics.iter().map(empty).collect(), warnings: Vec::new() };
-            for broker in &cluster.brokers {
-                let mut failed: Option<Problem> = None;
-                for (topic, size) in topics.iter().zip(&mut sizes.topics) {
+            let by_broker = pipelined(&cluster.brokers, async |broker| {
+                // Otherwise each of the requests would open a connection.
+                let connect = broker.call(self.connections(), "count messages", |_| async { Ok(()) });
+                let connected = connect.await.map_err(Problem::from);
+                pipelined(topics, async |topic| {
+                    connected.clone()?;
                     let request = |client| async move { survey::queues(&client, topic).await };
-                    let response = match &failed {
-                        // Reuse the error, so that an unavailable broker causes only one timeout.
-                        Some(problem) if !problem.is_forbidden() => Err(problem.clone()),
-                        _ => broker
-                            .call(self.connections(), "count messages", request)
-                            .await
-                            .map_err(Problem::from),
-                    };
+                    broker.call(self.connections(), "count messages", request).await.map_err(Problem::from)
+                })
+                .await
+            });
+
+            for responses in by_broker.await {
+                let mut failed: Option<Problem> = None;
+                for (response, size) in responses.into_iter().zip(&mut sizes.topics) {
                     for offsets in response.iter().flat_map(|queues| queues.values()) {
                         size.queues = size.queues.map(|sum| sum + 1);
                         size.messages =
@@ -109,19 +112,25 @@ impl Reader {
     }
 
     /// Returns the dead-letter topics that are not known to be empty, the one with the newest letter first.
-    pub async fn dead_letters(&self) -> Result<TopicSizes> {
-        let names = self.topic_names().await?;
-        let names: Vec<&str> = names
-            .system_topics
-            .iter()
-            .map(String::as_str)
-            .filter(|name| name.starts_with(DLQ_PREFIX))
-            .collect();
-        let all = self.sizes(&names).await?;
-        let mut topics: Vec<TopicSize> =
-            all.topics.iter().filter(|size| size.messages != Some(0)).cloned().collect();
-        topics.sort_by_key(|size| std::cmp::Reverse(size.newest_ms));
-        Ok(TopicSizes { topics, warnings: all.warnings.clone() })
+    pub async fn dead_letters(&self) -> Result<Rc<TopicSizes>> {
+        self.cluster().await?;
+        self.cached("dead letters", "", LIST_TTL, async {
+            let all = admin::dead_letters::topics(&self.routes).await?;
+            let is_whole = all.failures.is_empty();
+            let sizes = all.sizes.into_values().map(|size| TopicSize {
+                topic: size.topic,
+                queues: is_whole.then_some(size.queues),
+                messages: is_whole.then_some(size.messages),
+                newest_ms: size.newest_ms,
+            });
+            let mut topics = Vec::from_iter(sizes.filter(|size| size.messages != Some(0)));
+            topics.sort_by_key(|size| std::cmp::Reverse(size.newest_ms));
+
+            let mut warnings = Vec::from_iter(all.failures.iter().map(Text::of));
+            warnings.extend(all.has_denied.then(Text::denied_groups));
+            Ok(TopicSizes { topics, warnings })
+        })
+        .await
     }
 
     /// Reads a topic from the brokers, which know about a new topic before the name servers do.
@@ -136,7 +145,7 @@ impl Reader {
                     Ok(Some((
                         settings,
                         survey::queues(&client, name).await?,
-                        tracks::groups_of(&client, name).await?,
+                        groups_of(&client, name).await?,
                     )))
                 };
                 match broker.call(self.connections(), &format!("read topic {name}"), request).await {

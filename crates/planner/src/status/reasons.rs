@@ -445,9 +445,9 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "ConsumersFail",
         "A consumer group fails on nearly every message. Each message is retried with a growing delay, and moves to \
-         the dead-letter queue after 16 attempts, by default within five hours.",
+         the dead-letter queue after 16 retries, by default within five hours.",
         "`gantry group describe GROUP` lists the consumers; their logs show why they fail. After the fix, pending \
-         retries are delivered automatically. `gantry dead-letters resend GROUP` resends the messages in the \
+         retries are delivered automatically. `gantry dead-letters resend GROUP --group-only` resends the messages in the \
          dead-letter queue.",
     ),
     entry(
@@ -458,10 +458,10 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "DeadLetters",
-        "A consumer group failed on messages in every allowed attempt, 16 by default. These messages are kept in the \
+        "A consumer group failed on messages in every attempt, by default with 16 retries. These messages are kept in the \
          dead-letter queue `%DLQ%GROUP`, with the normal retention time, and are not delivered.",
         "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The \
-         consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP` resends the \
+         consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the \
          messages.",
     ),
     entry(

@@ -3327,7 +3327,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: ff889311f58ac86b
+    gantry.rs/intent-hash: c98e23c40e2bfad3
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3406,7 +3406,7 @@ spec:
         severity: warning
     - alert: GantryDeadLetters
       annotations:
-        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP` resends the messages."
+        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the messages."
         runbook: docs/troubleshooting.md#deadletters
         runbook_url: docs/troubleshooting.md#deadletters
         summary: >-
@@ -3454,7 +3454,7 @@ spec:
         severity: warning
     - alert: GantryConsumersFail
       annotations:
-        description: "`gantry group describe GROUP` lists the consumers; their logs show why they fail. After the fix, pending retries are delivered automatically. `gantry dead-letters resend GROUP` resends the messages in the dead-letter queue."
+        description: "`gantry group describe GROUP` lists the consumers; their logs show why they fail. After the fix, pending retries are delivered automatically. `gantry dead-letters resend GROUP --group-only` resends the messages in the dead-letter queue."
         runbook: docs/troubleshooting.md#consumersfail
         runbook_url: docs/troubleshooting.md#consumersfail
         summary: >-

@@ -49,3 +49,15 @@ pub struct QueueData {
     pub topic_sys_flag: i32,
     pub write_queue_nums: i32,
 }
+
+/// Maximum number of topics in GET_ROUTES, a Gantry extension. Its request has their names, one per line.
+pub const MAX_ROUTES_PER_REQUEST: usize = 2_000;
+
+/// The response to GET_ROUTES. Most topics have the same route, so each is listed once.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct RouteList {
+    pub routes: Vec<TopicRouteData>,
+    /// The index in `routes` for each of the first requested topics, or `None` for an unknown topic. A full response
+    /// ends early.
+    pub indexes: Vec<Option<usize>>,
+}

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::read_history::ReadHistory;
+
 /// How many removed broker groups a subscription remembers. Their counts stay in the totals.
 const MAX_INHERITED: usize = 64;
 
@@ -25,9 +27,16 @@ pub struct Subscription {
     /// By queue, the offset below which deleted messages are either counted or older than the subscription.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub counted_to: BTreeMap<u32, u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<ReadHistory>,
 }
 
 impl Subscription {
+    /// Returns whether it only records reads, as for a consumer that keeps its offsets itself.
+    pub fn has_only_history(&self) -> bool {
+        *self == Subscription { history: self.history.clone(), ..Subscription::default() }
+    }
+
     /// Returns both counts.
     pub fn losses(&self) -> Losses {
         Losses {

@@ -206,6 +206,7 @@ headers! {
     }
 
     /// RESEND_DEAD_LETTER (19030), a Gantry extension: delivers a dead letter again, only to its consumer group.
+    /// RESEND_MESSAGE (19115) does so for a message of an ordinary topic, and its `new_id` is the message's own id.
     ResendDeadLetter<'a> {
         /// Consumer group.
         group: Cow<'a, str> = "group",

@@ -94,16 +94,24 @@ impl ActiveKeys {
         sort(keys)
     }
 
-    fn find(&self, hash: u32) -> Vec<u32> {
+    fn find(&self, hashes: &[u32]) -> Vec<u32> {
         let mut found = Vec::new();
         let mut at = 0;
         // Lock once per chunk, because the lock blocks appends.
         while let Some(chunk) = self.0.read().get(at) {
-            found.extend(chunk.iter().filter(|k| k.hash == hash).map(|k| k.relative));
+            match hashes {
+                [hash] => found.extend(chunk.iter().filter(|k| k.hash == *hash).map(|k| k.relative)),
+                _ => found.extend(positions(chunk, hashes)),
+            }
             at += 1;
         }
         found
     }
+}
+
+/// Returns the positions of the keys that have one of the sorted `hashes`.
+pub(super) fn positions(keys: &[KeyEntry], hashes: &[u32]) -> impl Iterator<Item = u32> {
+    keys.iter().filter(|key| hashes.binary_search(&key.hash).is_ok()).map(|key| key.relative)
 }
 
 /// Sorts by hash with a stable radix sort, which preserves the order of positions. For millions of keys, its four
@@ -139,11 +147,11 @@ pub(crate) enum Keys {
 }
 
 impl Keys {
-    /// Returns the relative positions of the records with a hash, oldest first. May block on disk I/O.
-    pub fn find(&self, hash: u32) -> io::Result<Vec<u32>> {
+    /// Returns the relative positions of the records with one of the sorted `hashes`. May block on disk I/O.
+    pub fn find(&self, hashes: &[u32]) -> io::Result<Vec<u32>> {
         match self {
-            Keys::Active(keys) => Ok(keys.find(hash)),
-            Keys::Sealed(file) => file.find_key(hash),
+            Keys::Active(keys) => Ok(keys.find(hashes)),
+            Keys::Sealed(file) => file.find_keys(hashes),
         }
     }
 }

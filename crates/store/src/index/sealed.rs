@@ -464,6 +464,27 @@ impl IndexFile {
         self.read_keys(0, self.keys as usize)
     }
 
+    /// Returns the relative positions of the records with one of the sorted `hashes`.
+    pub fn find_keys(&self, hashes: &[u32]) -> io::Result<Vec<u32>> {
+        /// Reading this many keys in sequence costs about as much as one binary search.
+        const KEYS_PER_READ: usize = 16_384;
+
+        let keys = self.keys as usize;
+        let mut found = Vec::new();
+        if hashes.len() <= 1 + keys / KEYS_PER_READ {
+            for hash in hashes {
+                found.extend(self.find_key(*hash)?);
+            }
+            return Ok(found);
+        }
+
+        for from in (0..keys).step_by(KEYS_PER_READ) {
+            let some = self.read_keys(from, KEYS_PER_READ.min(keys - from))?;
+            found.extend(super::keys::positions(&some, hashes));
+        }
+        Ok(found)
+    }
+
     /// Returns the relative positions of the records with a hash, oldest first. May block on disk I/O.
     pub fn find_key(&self, hash: u32) -> io::Result<Vec<u32>> {
         let is_before =

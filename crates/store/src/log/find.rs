@@ -1,7 +1,9 @@
 //! Record lookups: by key, the newest record, and all records from an offset on.
 
+use std::collections::HashSet;
 use std::io;
 use std::ops::RangeInclusive;
+use std::time::Instant;
 
 use protocol::message::{self, Record};
 
@@ -9,6 +11,33 @@ use crate::index::keys::{self, Keys};
 use crate::log::error::ReadError;
 use crate::scan::{ScanEnd, scan};
 use crate::store::Store;
+
+/// A search for one key in several topics, from the newest record backwards.
+pub struct KeySearch<'a> {
+    /// The topics to search.
+    pub topics: &'a HashSet<&'a str>,
+    /// A user key or a unique key.
+    pub key: &'a str,
+    /// The base of the oldest segment to search.
+    pub segments_from: u64,
+    /// Only records below this physical offset are found.
+    pub before: u64,
+    /// The search pauses at this many records.
+    pub max_records: usize,
+    /// The search pauses before the record that would exceed this size, unless that is the first.
+    pub max_bytes: usize,
+    /// The search pauses at this time, once it has advanced.
+    pub deadline: Option<Instant>,
+}
+
+/// The result of a [`KeySearch`].
+#[derive(Default)]
+pub struct FoundRecords {
+    /// Newest first.
+    pub records: Vec<Vec<u8>>,
+    /// The value of `before` that continues a search that has paused.
+    pub next: Option<u64>,
+}
 
 impl Store {
     /// Finds up to `max` records of a topic by key and store time range, newest first. May block on disk I/O.
@@ -50,40 +79,89 @@ impl Store {
         times: RangeInclusive<i64>,
         max: usize,
     ) -> Result<Vec<Vec<u8>>, ReadError> {
-        let hash = keys::hash(topic, key);
-        let all: Vec<(u64, Keys)> =
-            self.keys.read().range(first_base..).rev().map(|(b, k)| (*b, k.clone())).collect();
+        let search = KeySearch {
+            topics: &HashSet::from([topic]),
+            key,
+            segments_from: first_base,
+            before: u64::MAX,
+            max_records: max,
+            max_bytes: usize::MAX,
+            deadline: None,
+        };
+        Ok(self.search_key(&search, |record| times.contains(&record.store_timestamp))?.records)
+    }
 
-        let mut found = Vec::new();
-        for (base, keys) in all {
-            let mut positions = keys.find(hash).map_err(|source| ReadError::Io { at: base, source })?;
+    /// Finds the records that have a key and pass `accept`. May block on disk I/O.
+    pub fn search_key(
+        &self,
+        search: &KeySearch<'_>,
+        accept: impl Fn(&Record<'_>) -> bool,
+    ) -> Result<FoundRecords, ReadError> {
+        let mut hashes = Vec::from_iter(search.topics.iter().map(|topic| keys::hash(topic, search.key)));
+        hashes.sort_unstable();
+        let segments: Vec<(u64, Keys)> = self
+            .keys
+            .read()
+            .range(search.segments_from..search.before)
+            .rev()
+            .map(|(b, k)| (*b, k.clone()))
+            .collect();
+
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut reached = search.before;
+        let is_late =
+            |reached| reached < search.before && search.deadline.is_some_and(|at| Instant::now() >= at);
+
+        for (base, keys) in segments {
+            if is_late(reached) {
+                return Ok(FoundRecords { records, next: Some(reached) });
+            }
+
+            let mut positions = keys.find(&hashes).map_err(|source| ReadError::Io { at: base, source })?;
             positions.sort_unstable();
             positions.dedup();
-            for relative in positions.iter().rev() {
-                if found.len() >= max {
-                    return Ok(found);
-                }
 
-                let physical = base + *relative as u64;
-                if self.dropped.covers(topic, physical) {
-                    continue;
+            for physical in
+                positions.iter().rev().map(|at| base + u64::from(*at)).filter(|at| *at < search.before)
+            {
+                if records.len() >= search.max_records || is_late(reached) {
+                    return Ok(FoundRecords { records, next: Some(reached) });
                 }
-                let record = match self.read_record(physical) {
-                    Ok(record) => record,
-                    Err(ReadError::Outside { .. }) => continue,
-                    Err(e) => return Err(e),
-                };
-
-                if let message::Decoded::Record(r) = message::decode(&record, record.len())
-                    && r.topic == topic
-                    && times.contains(&r.store_timestamp)
-                    && has_key(&r, key)
-                {
-                    found.push(record);
+                if let Some(record) = self.read_match(physical, search, &accept)? {
+                    bytes += record.len();
+                    if bytes > search.max_bytes && !records.is_empty() {
+                        return Ok(FoundRecords { records, next: Some(reached) });
+                    }
+                    records.push(record);
                 }
+                reached = physical;
             }
+            reached = base;
         }
-        Ok(found)
+        Ok(FoundRecords { records, next: None })
+    }
+
+    fn read_match(
+        &self,
+        physical: u64,
+        search: &KeySearch<'_>,
+        accept: impl Fn(&Record<'_>) -> bool,
+    ) -> Result<Option<Vec<u8>>, ReadError> {
+        let bytes = match self.read_record(physical) {
+            Err(ReadError::Outside { .. }) => return Ok(None),
+            Err(_) if search.topics.iter().all(|topic| self.dropped.covers(topic, physical)) => {
+                return Ok(None);
+            }
+            read => read?,
+        };
+        let message::Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Ok(None) };
+
+        let is_match = search.topics.contains(record.topic)
+            && !self.dropped.covers(record.topic, physical)
+            && has_key(&record, search.key)
+            && accept(&record);
+        Ok(is_match.then_some(bytes))
     }
 
     /// Returns the physical offset and bytes of the newest record that is in a queue, or `None` if all queues are

@@ -1,28 +1,33 @@
-//! RESEND_DEAD_LETTER (19030): copies a dead letter to the retry topic that its consumer group reads, so that no other
-//! group gets it. Pulling and popping groups read different retry topics, and some consumers read none.
+//! RESEND_DEAD_LETTER (19030) and RESEND_MESSAGE (19115): copies a message to the retry topic that one consumer group
+//! reads, so that no other group gets it. Pulling and popping groups read different retry topics, and some read none.
 
 use std::time::Instant;
 
 use client::message::read_records;
-use client::resend::{copy_id, is_user_property, original_topic};
+use client::resend::{copy_id, is_in_internal_topic, is_user_property, original_topic};
 use protocol::bodies::assignment::MessageRequestMode::{self, Pop, Pull};
 use protocol::bodies::connection::ConsumerConnection;
 use protocol::bodies::heartbeat::ConsumeType;
+use protocol::bodies::message_state::{FilterMatch, Undeliverable};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
+use protocol::json::JsonBody;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{MAX_RETRY_TOPIC, dlq_topic, retry_topic};
 use protocol::pop::Source;
 use protocol::properties::{self, names};
 use protocol::requests::ResendDeadLetter;
+use remoting::Reply;
 use store::Batch;
 
+use super::admin::message_state::match_filters;
 use super::send_back::topic_of_group;
 use super::send_message::{check_limits, check_properties};
 use crate::broker::Broker;
 use crate::connection::error::{ResponseError, append_error};
 use crate::connection::response::HandlerResult;
 use crate::connection::throttle;
+use crate::consumption::start_time;
 use crate::pop::revive;
 use crate::reads::by_offset;
 use crate::tables::topics::{read_write_topic, retry_topic_config};
@@ -32,41 +37,60 @@ use crate::writes::copy::copy_to;
 /// All copies share one queue, which keeps their order.
 const QUEUE: u32 = 0;
 
-/// Stores the copy with the same durability as a retry.
-///
-/// # Errors
-/// `ILLEGAL_OPERATION`, with the remedy, if the group might not receive the copy.
+/// What the request's offset points to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    DeadLetter,
+    Message,
+}
+
+/// Stores the copy with the same durability as a retry. If the group might not receive it, responds with
+/// `ILLEGAL_OPERATION` and an [`Undeliverable`].
 pub fn resend(
     broker: &Broker,
     r: &ResendDeadLetter<'_>,
+    kind: Kind,
     may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
     let mut batch = Batch::default();
     let group = &*r.group;
+    let reject = |why| Ok(rejection(group, &why));
     batch.set_role_generation(broker.store.role_generation());
-
-    check_limits(broker).map_err(|error| match error.code {
+    match check_limits(broker) {
         // A draining master never becomes writable again, so repeating the request would not help.
-        ResponseCode::NO_PERMISSION => {
-            rejected(group, &format!("{} is read-only; resend to all groups", broker.config.name))
+        Err(error) if error.code == ResponseCode::NO_PERMISSION => {
+            return reject(Undeliverable::ReadOnly { broker: broker.config.name.clone() });
         }
-        _ => error,
-    })?;
-
-    let missing = || rejected(group, &format!("it has no such dead letter at {}; list them again", r.offset));
-    let bytes =
-        by_offset::message(broker, r.offset, may_block).map_err(|error| error.unless_pending(missing))?;
-    let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
-    // Access control has only checked the permissions for this group's dead letters.
-    if record.topic != dlq_topic(group) {
-        return Err(missing());
+        limits => limits?,
     }
 
-    let letter = read_records(&bytes, "").messages.pop().filter(|letter| copy_id(letter) == r.new_id);
-    let topic = letter.as_ref().and_then(original_topic).ok_or_else(missing)?;
-    let (mode, target) = find_target(broker, group, topic).map_err(|why| rejected(group, &why))?;
-    let properties = copy_properties(&record, r, topic, mode);
+    let bytes = match by_offset::message(broker, r.offset, may_block) {
+        Err(error) if error.pending.is_some() => return Err(error),
+        read => read.unwrap_or_default(),
+    };
+    let Some((record, topic)) = &decode_source(&bytes, r, kind) else {
+        return reject(match kind {
+            Kind::DeadLetter => Undeliverable::NoDeadLetter { offset: r.offset },
+            Kind::Message => Undeliverable::NoMessage { offset: r.offset },
+        });
+    };
+
+    let (mode, target) = match find_target(broker, group, topic) {
+        Ok(found) => found,
+        Err(why) => return reject(why),
+    };
+    if kind == Kind::Message && start_time::find(broker, group, topic).is_none() {
+        return reject(Undeliverable::NotSubscribed { topic: topic.clone() });
+    }
+    if mode == Pop && is_filtered_out(broker, group, topic, record) {
+        return reject(Undeliverable::Filtered);
+    }
+
+    let mut properties = copy_properties(record, r, topic, mode);
+    if kind == Kind::Message {
+        properties::push(&mut properties, names::RESENT_AT, &broker.store.now_ms().to_string());
+    }
     check_properties(properties.len())?;
     if r.dry_run {
         return Ok(HandlerResult::success());
@@ -85,7 +109,7 @@ pub fn resend(
         store_host: broker.address(),
         reconsume_times: 0,
         properties: &properties,
-        ..copy_to(&record, target, QUEUE as i32)
+        ..copy_to(record, target, QUEUE as i32)
     };
     append::push(&mut batch, queue, &copy);
 
@@ -99,8 +123,30 @@ pub fn resend(
     Ok(HandlerResult::success().defer_until(appended.ack_condition))
 }
 
-fn rejected(group: &str, why: &str) -> ResponseError {
-    ResponseError::new(ResponseCode::ILLEGAL_OPERATION, format!("cannot resend only to group {group}: {why}"))
+fn rejection(group: &str, why: &Undeliverable) -> HandlerResult {
+    let mut reply = Reply::with_body(why.encode());
+    reply.code = ResponseCode::ILLEGAL_OPERATION;
+    reply.remark = Some(format!("cannot resend only to group {group}: {why}"));
+    HandlerResult::Ready(reply)
+}
+
+/// Returns a record and the topic that it was sent to, if it is the one that the request means.
+fn decode_source<'b>(bytes: &'b [u8], r: &ResendDeadLetter<'_>, kind: Kind) -> Option<(Record<'b>, String)> {
+    let Decoded::Record(record) = message::decode(bytes, bytes.len()) else { return None };
+    let stored = read_records(bytes, "").messages.pop()?;
+    let is_meant = match kind {
+        // Access control has only checked the permissions for this group's dead letters.
+        Kind::DeadLetter => record.topic == dlq_topic(&r.group) && copy_id(&stored) == r.new_id,
+        Kind::Message => !is_in_internal_topic(&stored) && stored.id == r.new_id,
+    };
+    Some((record, original_topic(&stored).filter(|_| is_meant)?.to_owned()))
+}
+
+/// Pops apply their filter to retries, and would drop the copy.
+fn is_filtered_out(broker: &Broker, group: &str, topic: &str, record: &Record<'_>) -> bool {
+    let history =
+        broker.offsets.subscriptions.get(group, topic).and_then(|it| it.history).unwrap_or_default();
+    matches!(match_filters(broker, history.current_filters(), record), FilterMatch::None | FilterMatch::Some)
 }
 
 /// Returns how a group reads its retries of `topic` and from which topic, or why it reads none.
@@ -108,10 +154,10 @@ fn find_target(
     broker: &Broker,
     group: &str,
     topic: &str,
-) -> Result<(MessageRequestMode, TopicConfig), String> {
-    let config = broker.groups.get(group).ok_or("it does not exist; create it and start a consumer")?;
+) -> Result<(MessageRequestMode, TopicConfig), Undeliverable> {
+    let config = broker.groups.get(group).ok_or(Undeliverable::NoGroup)?;
     if config.lite_parent().is_some() {
-        return Err("it reads lite topics, which have no retry topic; resend to all groups".to_owned());
+        return Err(Undeliverable::LiteGroup);
     }
 
     let mode = match broker.clients.consumer_connection(group) {
@@ -126,17 +172,18 @@ fn find_target(
     let is_readable = |topic: &TopicConfig| perm::is_readable(topic.perm) && topic.read_queue_nums > 0;
     // A pop reaches its retries only through the original topic.
     if mode == Pop && !broker.topics.get(topic).is_some_and(|topic| is_readable(&topic)) {
-        return Err(format!("topic {topic} is not readable on {}; resend to all groups", broker.config.name));
+        return Err(Undeliverable::TopicNotReadable {
+            topic: topic.to_owned(),
+            broker: broker.config.name.clone(),
+        });
     }
 
     let name = &new.topic_name;
     if name.len() > MAX_RETRY_TOPIC {
-        return Err(format!("the name {name} has more than {MAX_RETRY_TOPIC} bytes; resend to all groups"));
+        return Err(Undeliverable::NameTooLong { topic: name.clone() });
     }
     if broker.topics.get(name).is_some_and(|topic| !is_readable(&topic) || !perm::is_writeable(topic.perm)) {
-        return Err(format!(
-            "topic {name} needs a queue with read and write permission; or resend to all groups"
-        ));
+        return Err(Undeliverable::RetryTopicClosed { topic: name.clone() });
     }
 
     Ok((mode, new))
@@ -147,15 +194,13 @@ fn decide_connected(
     connected: &ConsumerConnection,
     group: &str,
     topic: &str,
-) -> Result<MessageRequestMode, String> {
+) -> Result<MessageRequestMode, Undeliverable> {
     let subscribes = |topic: &str| connected.subscription_table.contains_key(topic);
     match connected.consume_type {
-        _ if !subscribes(topic) => {
-            Err(format!("its consumers do not subscribe to topic {topic}; start one that does"))
-        }
+        _ if !subscribes(topic) => Err(Undeliverable::NotSubscribed { topic: topic.to_owned() }),
         ConsumeType::ConsumePop => Ok(Pop),
         _ if subscribes(&retry_topic(group)) => Ok(Pull),
-        _ => Err("its consumers read no retry topic; resend to all groups".to_owned()),
+        _ => Err(Undeliverable::NoRetryTopic),
     }
 }
 
@@ -183,13 +228,13 @@ impl History {
 
 /// Decides for a group without connected consumers. If its next consumers are of the other kind, the copy moves to their
 /// retry topic; see [`crate::consumption::retries`].
-fn decide_offline(history: History) -> Result<MessageRequestMode, &'static str> {
+fn decide_offline(history: History) -> Result<MessageRequestMode, Undeliverable> {
     match history {
         History { is_popping: true, .. } | History { has_popped: true, has_pulled_retries: false, .. } => {
             Ok(Pop)
         }
         History { has_pulled_retries: true, .. } => Ok(Pull),
-        _ => Err("it is offline, and its offsets do not show that it reads retries; start a consumer first"),
+        _ => Err(Undeliverable::Offline),
     }
 }
 

@@ -34,8 +34,3 @@ pub async fn verify(
     // The original is returned, because a consumer could also have changed the tag or the properties.
     Ok(found.into_messages()?.pop())
 }
-
-/// Explains why [`verify`] found nothing. The caller adds the remedy.
-pub fn unverified(topic: &str) -> String {
-    format!("topic {topic} does not have the original message, which has expired or was never sent there")
-}

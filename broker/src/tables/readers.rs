@@ -1,0 +1,154 @@
+//! How far this master has delivered each queue to each pulling consumer group. A pull or a commit beyond that point
+//! shows that the group has passed messages without receiving them here. Kept only in memory.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
+use parking_lot::{Mutex, RwLock};
+use protocol::bodies::read_history::FILTER_REFRESH_MS;
+use store::{Queue, RoleGeneration};
+
+/// The readers of all consumer groups.
+#[derive(Default)]
+pub struct Readers(RwLock<Table>);
+
+#[derive(Default)]
+struct Table {
+    /// By group and by the queue's uid.
+    groups: HashMap<Box<str>, HashMap<u64, Arc<Reader>>>,
+    len: usize,
+}
+
+/// One consumer group in one queue.
+pub struct Reader {
+    pub queue: Arc<Queue>,
+    /// Another master may have replaced the end of the queue since.
+    generation: RoleGeneration,
+    /// Every offset below it was delivered, filtered out, or is in a recorded gap.
+    delivered_to: AtomicU64,
+    /// The end of the offsets that the history has as skipped.
+    pub skipped_to: AtomicU64,
+    /// Whether its consumer had unfinished messages at the last offset reset, and was not told to drop them.
+    pub has_stale_buffer: AtomicBool,
+    /// The connection of the latest pull.
+    pub connection: AtomicU64,
+    pub filter: Mutex<LastFilter>,
+}
+
+/// The filter that was last recorded for a reader. It keeps most requests away from the subscription table.
+#[derive(Default)]
+pub struct LastFilter {
+    checksum: u32,
+    pub recorded_ms: i64,
+}
+
+/// A filter as a request has it.
+#[derive(Debug, Clone, Copy)]
+pub struct FilterText<'a> {
+    pub kind: &'a str,
+    pub expression: &'a str,
+}
+
+impl LastFilter {
+    /// Returns whether the filter must be recorded now.
+    pub fn renew(&mut self, filter: FilterText<'_>, now_ms: i64) -> bool {
+        let checksum = crc32fast::hash(filter.expression.as_bytes()) ^ filter.kind.len() as u32;
+        let is_due =
+            checksum != self.checksum || !(0..FILTER_REFRESH_MS).contains(&(now_ms - self.recorded_ms));
+        if is_due {
+            *self = LastFilter { checksum, recorded_ms: now_ms };
+        }
+        is_due
+    }
+}
+
+impl Reader {
+    /// Returns the first offset that was never delivered.
+    pub fn delivered_to(&self) -> u64 {
+        self.delivered_to.load(Relaxed)
+    }
+
+    /// Records that the offsets below `next` are accounted for.
+    pub fn advance(&self, next: u64) {
+        self.delivered_to.fetch_max(next, Relaxed);
+    }
+
+    /// Forgets the deliveries from `offset` on, which the group will read again.
+    pub fn rewind(&self, offset: u64) {
+        self.delivered_to.fetch_min(offset, Relaxed);
+        self.skipped_to.fetch_min(offset, Relaxed);
+    }
+}
+
+impl Readers {
+    /// Returns the reader of a queue, if the group has pulled it in this role generation.
+    pub fn get(&self, group: &str, queue: &Queue, generation: RoleGeneration) -> Option<Arc<Reader>> {
+        self.0
+            .read()
+            .groups
+            .get(group)?
+            .get(&queue.uid)
+            .filter(|reader| reader.generation == generation)
+            .cloned()
+    }
+
+    /// Creates a reader. Beyond `limit` it serves only one request, so its deliveries will count as unknown.
+    pub fn create(
+        &self,
+        group: &str,
+        queue: &Arc<Queue>,
+        generation: RoleGeneration,
+        limit: usize,
+    ) -> Arc<Reader> {
+        let reader = Arc::new(Reader {
+            queue: queue.clone(),
+            generation,
+            delivered_to: AtomicU64::new(0),
+            skipped_to: AtomicU64::new(0),
+            has_stale_buffer: AtomicBool::new(false),
+            connection: AtomicU64::new(0),
+            filter: Mutex::default(),
+        });
+
+        let mut table = self.0.write();
+        if table.len < limit
+            && table.groups.entry(group.into()).or_default().insert(queue.uid, reader.clone()).is_none()
+        {
+            table.len += 1;
+        }
+        reader
+    }
+
+    /// Returns whether a group has a reader in any queue of a topic.
+    pub fn has_topic(&self, group: &str, topic: &str) -> bool {
+        let table = self.0.read();
+        table
+            .groups
+            .get(group)
+            .is_some_and(|readers| readers.values().any(|reader| *reader.queue.topic == *topic))
+    }
+
+    /// Returns a group's readers that have [`Reader::has_stale_buffer`].
+    pub fn with_stale_buffer(&self, group: &str) -> Vec<Arc<Reader>> {
+        let table = self.0.read();
+        let readers = table.groups.get(group).into_iter().flat_map(HashMap::values);
+        readers.filter(|reader| reader.has_stale_buffer.load(Relaxed)).cloned().collect()
+    }
+
+    /// Returns the groups that have readers.
+    pub fn groups(&self) -> Vec<Box<str>> {
+        self.0.read().groups.keys().cloned().collect()
+    }
+
+    /// Keeps those readers of a group that pass `keep`.
+    pub fn retain(&self, group: &str, keep: impl Fn(&Arc<Reader>) -> bool) {
+        let Table { groups, len } = &mut *self.0.write();
+        let Some(readers) = groups.get_mut(group) else { return };
+
+        *len -= readers.extract_if(|_, reader| !keep(reader)).count();
+        if readers.is_empty() {
+            groups.remove(group);
+        }
+    }
+}

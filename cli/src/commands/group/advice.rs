@@ -1,0 +1,80 @@
+//! What `gantry group describe` recommends for each cause of lag. No I/O.
+
+use admin::groups::diagnosis::{Cause, Obstacle};
+use protocol::bodies::group_lag::Stall;
+
+/// Returns the steps to take, one per line.
+pub fn steps(cause: &Cause, group: &str) -> Vec<String> {
+    let group = shell_word(group);
+    let step = match cause {
+        Cause::Stuck { at, obstacle } => return unblock(at, *obstacle, &group),
+        Cause::Disabled { .. } => format!("to continue: gantry group resume {group}"),
+        Cause::SharedClientId(_) => "give each its own instance name".to_owned(),
+        Cause::SubscriptionsDiffer { .. } => {
+            format!("messages can be dropped; compare them: gantry group clients {group}")
+        }
+        Cause::Abandoned { topic } => {
+            format!("if that is intended: gantry group delete {group} --topic {}", shell_word(topic))
+        }
+        Cause::NoConsumer => "start the application, or check that it reaches the brokers".to_owned(),
+        Cause::Failing { .. } | Cause::Retrying => "the consumers' logs say why".to_owned(),
+        Cause::QueueNotHeld(_) => "check that all consumers subscribe to this topic".to_owned(),
+        Cause::SomeQueuesLate { .. } => {
+            format!("compare the consumers' processing times: gantry group clients {group}")
+        }
+        Cause::TooFewQueues { .. } => {
+            "make the consumers faster, or add queues and then consumers".to_owned()
+        }
+        Cause::TooSlow { .. } => "add consumers, or make them faster".to_owned(),
+    };
+    vec![step]
+}
+
+fn unblock(at: &Stall, obstacle: Obstacle, group: &str) -> Vec<String> {
+    let Stall { topic, broker, queue, offset, .. } = at;
+    let place = format!(
+        "--topic {} --broker {} --queue {queue} --offset {offset}",
+        shell_word(topic),
+        shell_word(broker)
+    );
+    let first = match obstacle {
+        Obstacle::PoisonMessage => "the consumer's log says why it fails",
+        Obstacle::NotFinished => {
+            "take a thread dump of the consumer; restarting it delivers the message again"
+        }
+        Obstacle::EarlierMessage => {
+            return vec!["take a thread dump of the consumer, and restart it".to_owned()];
+        }
+        Obstacle::NotFetched => {
+            return vec![
+                "check that the consumer still polls, and that it reaches this broker group".to_owned(),
+            ];
+        }
+    };
+    vec![
+        first.to_owned(),
+        format!("to see it:  gantry message show {place}"),
+        format!("to skip it: gantry group skip {group} {place}"),
+    ]
+}
+
+/// Quotes a name for a command that users will paste. Topic and group names may contain `|`.
+pub fn shell_word(name: &str) -> String {
+    if name.chars().all(|c| c.is_ascii_alphanumeric() || "_-%+.".contains(c)) {
+        return name.to_owned();
+    }
+    format!("'{}'", name.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_one_word_in_a_shell() {
+        assert_eq!(
+            ["%RETRY%g-1", "a|reboot", "it's"].map(shell_word),
+            ["%RETRY%g-1", "'a|reboot'", r"'it'\''s'"]
+        );
+    }
+}

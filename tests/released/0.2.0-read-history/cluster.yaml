@@ -1,0 +1,19 @@
+# The cluster whose data directory is archived beside this file: a read history with a filter and a gap, and a resent message.
+apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata:
+  name: released
+spec:
+  version: "0.2.0"
+  clusterName: Released
+  nameServers:
+    replicas: 1
+  brokers:
+    groups: 1
+    replicasPerGroup: 1
+    autoCreateTopics: true
+    flush: { mode: Async }
+    config:
+      mappedFileSizeCommitLog: 1MiB
+      maxMessageSize: 256KiB
+    storage: { size: 1Gi }
