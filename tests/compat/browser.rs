@@ -37,8 +37,13 @@ fn the_console_shows_chinese_local_times_and_gbk_and_exports_messages() {
 
 fn check(suite: &str) {
     let slot = Slot::take();
+    check_at(suite, slot.offset);
+}
+
+/// Runs a suite whose cluster has this port offset.
+pub fn check_at(suite: &str, port_offset: u16) {
     let mut run = script("compat/browser/run");
-    run.arg(suite).env("GANTRY_BIN", gantry()).env("PORT_OFFSET", slot.offset.to_string());
+    run.arg(suite).env("GANTRY_BIN", gantry()).env("PORT_OFFSET", port_offset.to_string());
     // The steps go to standard output, which nextest still shows if it has to kill the test.
     let output = run.stdout(Stdio::inherit()).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);

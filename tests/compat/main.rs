@@ -7,6 +7,7 @@ mod clients;
 mod dead_peers;
 mod filters;
 mod grpc;
+mod incident;
 mod jms;
 mod languages;
 mod ledger;

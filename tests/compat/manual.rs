@@ -3,7 +3,7 @@
 //! `manual/transcript.rs` defines how a page shows commands and their output.
 
 mod session;
-mod transcript;
+pub mod transcript;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -50,7 +50,7 @@ async function usersText({ api, shop, viewer }) {
       assert.deepEqual([...'\u202e\u2066\x1b'].filter((character) => html.includes(character)), [], page.url());
     };
     for (const each of ['/messages?topic=notes', path]) await page.goto(each).then(check);
-    await click('重新发送').then(check);
+    await click('重发给所有消费者组…').then(check);
     assert.equal((await api.get(path)).body, CONTROLS);
   });
 }

@@ -81,7 +81,7 @@ module.exports = async ({ api, viewer, shop }) => {
     // A master that has died but is still registered.
     const dead = await serve(new Proxy({}, { has: () => true, get: () => null }));
     register({ 0: dead.address, 1: other.address });
-    await rejects([byTopic, byKey, byBroker], new RegExp(`on ${other.group}`));
+    await rejects([byTopic, byKey, byBroker], new RegExp(`on ${other.group}|${other.group} does not answer`));
     register({ 0: other.address });
     assert.equal(parse(await (await partial.fetch(`/export?${byKey}`)).text()).length, 1);
     await partial.get('/brokers');

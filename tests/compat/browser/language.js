@@ -7,7 +7,7 @@ const { serve } = require('./wire');
 /** @typedef {import('playwright-core').Page} Page */
 
 // Words that Chinese texts about RocketMQ write in Latin letters, and units.
-const TERMS = /\b(Gantry|gantry|gRPC|MQTT|QoS|AMQP|Remoting|Apache|RocketMQ|Kubernetes|NameServer|Broker|Controller|Leader|Follower|Learner|Epoch|Proxy|Pod|Tag|Key|ID|TPS|ACL|UTC|JSON|Lines|GBK|English|[KMG]iB|ms)\b/g;
+const TERMS = /\b(Gantry|gantry|gRPC|JMS|MQTT|QoS|AMQP|Remoting|Apache|RocketMQ|Kubernetes|NameServer|Broker|Controller|Leader|Follower|Learner|Epoch|Proxy|Pod|Tag|Key|ID|TPS|ACL|UTC|JSON|Lines|GBK|English|[KMG]iB|ms)\b/g;
 // Names in the cluster, and message IDs.
 const DATA = /(%[A-Z]+%)?\b(orders|imported|notes|billing|shipping|fraud-check|checkout|paid|Pub|Sub|Mqtt:dev\/\{user|gantry-inner|RMQ_SYS_TRACE_TOPIC|missing|(order|shop|note)[-\w]*|[\dA-F]{32})\b/g;
 // Every kind of page. The crawl must reach each of them.

@@ -8,6 +8,7 @@ const SUITES = {
   operations: () => require('./operations').onGantry(),
   users: () => require('./users')(),
   content: () => require('./content')(),
+  incident: () => require('./incident')(),
   pictures: () => require('./pictures')(),
   bars: () => require('./bars')(),
 };

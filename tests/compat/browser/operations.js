@@ -203,8 +203,8 @@ async function failovers(api, viewer, events) {
   await step('the number of a replica is that of its name, of gantry status and of gantry switchover', async () => {
     assert.deepEqual(pick(brokers, 'name', 'replica').sort(), [0, 1, 2].map((replica) => [`shop-broker-0-${replica}`, replica]));
     const table = (await gantry('status', '-n', NAME_SERVER)).stdout.split('\n\n')[0].trim().split('\n');
-    assert.match(table[0], /REPLICA +EPOCH$/);
-    assert.deepEqual(table.slice(1).map((line) => Number(line.split(/ +/).at(-2))), brokers.map(({ replica }) => replica));
+    assert.match(table[0], /REPLICA +EPOCH +DISK +POD$/);
+    assert.deepEqual(table.slice(1).map((line) => Number(line.split(/ {2,}/).at(-4))), brokers.map(({ replica }) => replica));
     await gantry('switchover', '0', '--to', String(second.replica), '-n', NAME_SERVER);
     await becomes(async () => (await master())?.name, second.name);
   });
@@ -285,4 +285,4 @@ async function onGantry() {
   await components(api);
 }
 
-module.exports = { onApache, onGantry };
+module.exports = { onApache, onGantry, shows };

@@ -8,7 +8,7 @@ const { logIn, post } = require('./script');
 const { HOSTILE, openBrowser } = require('./viewer');
 const { serve } = require('./wire');
 
-const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/mqtt', '/mqtt/session', '/mqtt/retained', '/mqtt/retained/body', '/brokers', '/archive', '/access', '/export'];
+const PAGES = ['/', '/topics', '/groups', '/messages', '/messages/a/b/0/body', '/dead-letters', '/pending', '/mqtt', '/mqtt/session', '/mqtt/retained', '/mqtt/retained/body', '/brokers', '/disks', '/disks/topics', '/archive', '/access', '/export'];
 const CREATE = { do: 'create-topic', topic: 'new' };
 
 async function cluster() {

@@ -1,6 +1,7 @@
 // An application to look at. Of the groups that read `orders`, billing is online and has read all, shipping is
 // offline and has read nothing, and fraud-check has given up three messages.
 const { randomBytes } = require('node:crypto');
+const { eventually } = require('./processes');
 const { connect, keepRegistered } = require('./wire');
 
 const ORDERS = 150;
@@ -39,6 +40,11 @@ async function openShop(api) {
     for (const master of masters) await master(200, {}, { groupName: consumerGroup });
     await eachQueue(async (master, queue) => {
       const commitOffset = consumerGroup === 'shipping' ? 0 : 1 + Number(orders.findLast((sent) => sent.master === master && Number(sent.queueId) === queue.queueId).queueOffset);
+      // Without a delivery, the broker would not report the messages as consumed.
+      const pull = { ...queue, consumerGroup, maxMsgNums: 32, sysFlag: 4, commitOffset: 0, suspendTimeoutMillis: 0, subscription: '*', subVersion: 0 };
+      for (let next = 0; next < commitOffset; ) {
+        next = Number((await eventually(() => master(11, { ...pull, queueOffset: next }))).nextBeginOffset);
+      }
       await master(15, { ...queue, consumerGroup, commitOffset });
     });
   }

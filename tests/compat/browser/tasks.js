@@ -9,7 +9,7 @@ const { keepRegistered } = require('./wire');
 
 const becomes = (read, expected) => eventually(async () => assert.deepEqual(await read(), expected));
 
-async function dailyTasks(server) {
+async function dailyTasks(server, stateOfRead = 'Consumed') {
   const [api, viewer] = [await logIn(server), await openBrowser(server.origin)];
   const { page, click, enter, sees, tabTo, task } = viewer;
   await page.goto(server.link);
@@ -40,7 +40,7 @@ async function dailyTasks(server) {
   await task('find a message and see who has consumed it', async () => {
     await page.keyboard.type('/order-7').then(enter);
     await click(/\d\d:\d\d/);
-    await sees(/billingConsumed.*shippingNot consumed, consumers offline.*"order": 7,/s);
+    await sees(new RegExp(`billing${stateOfRead}.*shippingNot consumed, consumers offline.*"order": 7,`, 's'));
   });
   await task('which group is behind, and why', async () => {
     await click('Consumer groups');
@@ -197,7 +197,7 @@ async function onGantry() {
     await keepRegistered([master], { clientID: 'shipping-0@1', consumerDataSet: [{ groupName: 'shipping', subscriptionDataSet }] });
     await viewer.page.goto('/dead-letters/shipping');
     assert.equal(await viewer.page.innerText('main button >> nth=0'), 'Resend selected to this consumer group…');
-    await viewer.click('Resend selected').then(() => viewer.sees('Only the consumer group that failed'));
+    await viewer.click('Resend selected').then(() => viewer.sees('Only the consumer group shipping'));
     await viewer.click('Confirm').then(() => viewer.sees('DoneContinue'));
     await becomes(async () => (await api.get('/dead-letters/shipping')).letters.map((letter) => letter.sent_again), [true]);
     assert.deepEqual([Number((await master(30, retries)).offset), await shop.stored()], [1, stored]);
@@ -224,7 +224,7 @@ async function onGantry() {
 
 async function onApache() {
   await upApache();
-  const { api, viewer, shop } = await dailyTasks(await startConsole(NAME_SERVER));
+  const { api, viewer, shop } = await dailyTasks(await startConsole(NAME_SERVER), 'Unknown.*report only offsets');
   await step('every page is complete', async () => {
     for (const [, path] of await pages(api, shop)) await becomes(async () => (await api.get(path)).not_known, []);
     await api.get('/access');

@@ -86,6 +86,10 @@ module.exports = async () => {
   });
   await step('a wrong password, a disabled user and a deleted one do not log in', async () => {
     assert.equal(await loginStatus({ ...ADMIN, password: 'wrong' }), 401);
+    const changesNothing = async (form) => assert.equal((await admin.confirm(await admin.preview(form)))[0].detail, 'nothing to change');
+    await changesNothing({ do: 'put-user', user: APP.user, status: 'enable' });
+    await changesNothing({ do: 'grant', user: APP.user, resource: 'Cluster:*', actions: 'Get' });
+    await changesNothing({ do: 'delete-user', user: 'chekout' });
     await admin.change({ do: 'put-user', user: APP.user, status: 'disable' });
     assert.equal(await loginStatus(APP), 401);
     await admin.change({ do: 'delete-user', user: APP.user });

@@ -45,9 +45,37 @@ impl Step {
             && self.output.iter().zip(printed.lines()).all(|(shown, line)| matches(shown, line))
     }
 
+    /// Returns whether the output has the shown lines and no others, with any figures and in any order. A last line `...`
+    /// allows others.
+    pub fn is_like_output(&self, printed: &str) -> bool {
+        let shown = Vec::from_iter(self.output.iter().map(|line| without_figures(line)));
+        let printed = Vec::from_iter(printed.lines().map(without_figures));
+        let has_all = shown.iter().all(|shown| printed.iter().any(|line| matches(shown, line)));
+        has_all && (shown.len() == printed.len() || shown.last().is_some_and(|last| last == "..."))
+    }
+
     pub fn is_part_of_output(&self, printed: &str) -> bool {
         self.output.iter().all(|shown| printed.lines().any(|line| matches(shown, line)))
     }
+}
+
+/// Replaces each run of numbers, times, ids and units by `#`. A name such as `order-17` stays.
+fn without_figures(line: &str) -> String {
+    const UNITS: [&str; 12] = ["ms", "s", "m", "min", "h", "d", "B", "KiB", "MiB", "GiB", "TiB", "%"];
+    /// The forecast for a disk depends on the machine.
+    const FORECASTS: [&str; 5] = ["in", "not", "expected", "now", "unknown"];
+
+    let is_figure = |word: &str| {
+        let word = word.trim_matches(['(', ')', ',', ':', ';', '+', '-']);
+        let is_id = word.len() >= 32 && word.chars().all(|c| c.is_ascii_hexdigit());
+        let is_number = word.starts_with(|c: char| c.is_ascii_digit()) && !word.contains('@');
+        is_id || is_number || UNITS.contains(&word) || FORECASTS.contains(&word)
+    };
+
+    let mut words =
+        Vec::from_iter(line.split_whitespace().map(|word| if is_figure(word) { "#" } else { word }));
+    words.dedup_by(|a, b| *a == "#" && *b == "#");
+    words.join(" ")
 }
 
 fn matches(shown: &str, line: &str) -> bool {
