@@ -2,6 +2,7 @@
 
 pub mod admin;
 pub mod auto_create;
+pub mod cancel_timer;
 pub mod clients;
 pub mod consumer_offset;
 pub mod lock_queues;

@@ -2,11 +2,13 @@
 //! entry point to them. Design: `docs/internals/decisions/0022-timers.md`.
 //!
 //! - [`record`]: properties of pending, copied, delivered and recall records
+//! - [`cancellation`]: finds the timers that a message with `TIMER_DEL_UNIQKEY` names
 //! - `queue`: the timers in log order; `index`: the pending timers in time order, mostly in the sorted files of `run`
 //! - `frontier`: which timers are done; `recover` rebuilds it from the log, `takeover` from a Java master's state
 //! - `scheduler`: delivers due timers and copies forward those that retention is about to reach; `stats`: counts
 //!   pending timers; `shares`: estimates them per topic
 
+pub mod cancellation;
 mod frontier;
 mod index;
 mod queue;
@@ -35,6 +37,7 @@ use tracing::{info, warn};
 
 use self::queue::TimerQueue;
 pub(super) use self::recover::first_needed;
+pub use self::scheduler::Recall;
 use self::scheduler::Scheduler;
 use self::shares::TimerShares;
 use super::schedule::delays::{RETRY_DELAY, sleep_until_ms};
@@ -46,7 +49,6 @@ use crate::replica::Replica;
 use crate::schedule::counters::DeliveryCounters;
 use crate::tables::catalog::Catalog;
 use crate::tables::share::Share;
-use crate::writes::acks::AckCondition;
 
 /// Delay before the scheduler reacts to new timers, so that not every send wakes it.
 const COALESCE_DELAY: Duration = Duration::from_millis(2);
@@ -171,7 +173,7 @@ impl Timers {
         Ok(index)
     }
 
-    /// Stores a recall. Once the returned condition is met, the message is never delivered. Blocks on disk I/O.
+    /// Stores a recall. Once its condition is met, the message is never delivered. Blocks on disk I/O.
     ///
     /// # Errors
     /// The message is already due, or the append fails.
@@ -180,7 +182,7 @@ impl Timers {
         replica: &Replica,
         handle: &RecallHandle,
         now_ms: i64,
-    ) -> Result<Option<AckCondition>, ResponseError> {
+    ) -> Result<Recall, ResponseError> {
         let generation = replica.store.role_generation();
         let mut state = self.state.lock();
         if !replica.role.is_master() || state.has_ended(replica, generation) {

@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::requests::Fields;
+use protocol::timer::RecallHandle;
 use testkit::wait::until;
 
 use crate::connection::{Connection, Response, tester};
@@ -157,10 +158,7 @@ impl PendingMessages {
                 let response =
                     put(connection, "Timers", id, &format!("TIMER_DELAY_MS\u{1}{delay_ms}\u{2}{key}"))?;
                 if response.code == ResponseCode::SUCCESS && id.is_multiple_of(5) {
-                    let fields = [("topic", "Timers"), ("recallHandle", response.field("recallHandle"))];
-                    if connection.call(RequestCode::RECALL_MESSAGE, &Fields(&fields), b"")?.code
-                        == ResponseCode::SUCCESS
-                    {
+                    if recall(connection, id, response.field("recallHandle"))?.code == ResponseCode::SUCCESS {
                         lock(&self.recalled).insert(id, now_ms());
                     }
                     // After a failed recall the message may or may not be delivered.
@@ -289,6 +287,24 @@ pub fn put(connection: &mut Connection, topic: &str, id: u64, properties: &str) 
         &Fields(&message(topic, &queue, &now_ms().to_string(), properties)),
         &id.to_be_bytes(),
     )
+}
+
+/// Recalls a timer: with its handle, or for every second one with a message that names it.
+fn recall(connection: &mut Connection, id: u64, handle: &str) -> Result<Response> {
+    if id.is_multiple_of(2) {
+        let fields = [("topic", "Timers"), ("recallHandle", handle)];
+        return connection.call(RequestCode::RECALL_MESSAGE, &Fields(&fields), b"");
+    }
+
+    let RecallHandle { due_ms, id: key, .. } =
+        RecallHandle::decode(handle).expect("a timer has a recall handle");
+    let properties = format!("TIMER_DELIVER_MS\u{1}{due_ms}\u{2}TIMER_DEL_UNIQKEY\u{1}{key}\u{2}");
+    let response = put(connection, "Timers", id, &properties)?;
+
+    // The caller tolerates any failure, but the timer was acknowledged, so it must be found unless it is due.
+    let is_invalid = response.code == ResponseCode::MESSAGE_ILLEGAL && !response.remark.contains("too late");
+    assert!(!is_invalid && !response.remark.starts_with("no timer"), "{}", response.remark);
+    Ok(response)
 }
 
 /// Returns the single-letter header fields of a `SEND_MESSAGE_V2` request.

@@ -27,7 +27,7 @@ use crate::connection::storage_wait;
 use crate::connection::tenant;
 use crate::connection::throttle::{self, Throttle};
 use crate::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
-use crate::handlers::{auto_create, clients, send_reply};
+use crate::handlers::{auto_create, cancel_timer, clients, send_reply};
 use crate::tables::fence::FenceEpoch;
 use crate::tables::tenant::Tenant;
 use crate::writes::append::{self, Appended};
@@ -221,6 +221,8 @@ impl BrokerSession {
             &mut self.batch,
         ) {
             Ok(send) => self.sends.push(send),
+            // Checked only now, so that other sends do not pay for it.
+            Err(_) if cancel_timer::is_requested(frame) => self.on_cancellation(frame, received_at, out),
             Err(SendError::Rejected(error)) => {
                 self.pending.reject(&Caller::of(frame), &error, received_at, out)
             }
@@ -235,6 +237,14 @@ impl BrokerSession {
         if self.batch.bytes() > MAX_BATCH_BYTES {
             self.commit(out);
         }
+    }
+
+    #[cold]
+    fn on_cancellation(&mut self, frame: &FrameView<'_>, received_at: Instant, out: &mut Vec<u8>) {
+        // The timer may be in the batch.
+        self.commit(out);
+        let result = cancel_timer::cancel(&self.broker, frame);
+        self.pending.respond(Caller::of(frame), received_at, result, out);
     }
 
     #[cold]

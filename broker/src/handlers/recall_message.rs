@@ -32,7 +32,7 @@ pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<HandlerResult, R
         return reject(illegal, "broker service not available: the handle is another broker's");
     }
 
-    let condition = blocking(|| broker.timers.recall(broker, &handle, now_ms()))?;
+    let condition = blocking(|| broker.timers.recall(broker, &handle, now_ms()))?.ack_condition;
     let region = Some(broker.config.region.clone().into());
     Ok(HandlerResult::fields(RecallMessageReply { msg_id: handle.id.into(), region }).defer_until(condition))
 }

@@ -164,6 +164,15 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Resp
         return Err(ResponseError::illegal_message(remark));
     }
 
+    // A consumer may have received this property from Apache's broker or an earlier release. Its retry cancels nothing.
+    if properties::get(&request.properties, properties::names::TIMER_DEL_UNIQKEY).is_some() {
+        if properties::get(&request.properties, properties::names::RETRY_TOPIC).is_none() {
+            return Err(super::send_message::cancellation_error("to a retry topic"));
+        }
+        let stripped = properties::without(&request.properties, properties::names::TIMER_DEL_UNIQKEY);
+        request.properties = Cow::Owned(stripped);
+    }
+
     // A retry of a committed transaction must not become a half message again.
     if properties::get(&request.properties, properties::names::TRANSACTION_PREPARED).is_some() {
         let stripped = properties::without(&request.properties, properties::names::TRANSACTION_PREPARED);

@@ -57,6 +57,14 @@ pub struct PendingSend {
     expects_reply: bool,
 }
 
+impl PendingSend {
+    /// Describes a send whose one record was appended on its own.
+    pub(super) fn single(caller: Caller, queue_id: u32, uniq_key: &str) -> PendingSend {
+        let uniq_key = UniqKey::new(uniq_key);
+        PendingSend { caller, records: 0..1, queue_id, uniq_key, wait_for_ack: true, expects_reply: false }
+    }
+}
+
 /// A message's unique key, stored inline when it has the common length.
 #[derive(Debug, Clone)]
 pub enum UniqKey {
@@ -261,6 +269,16 @@ pub(super) fn check_limits(broker: &Broker) -> Result<(), ResponseError> {
 
 #[inline(always)]
 pub(crate) fn check_role(broker: &Broker) -> Result<(), ResponseError> {
+    check_master(broker)?;
+    if !broker.live.may_write(now_ms) {
+        let remark = format!("the broker[{}] sending message is forbidden", broker.address().ip());
+        return Err(ResponseError::no_permission(remark));
+    }
+    Ok(())
+}
+
+#[inline(always)]
+pub(super) fn check_master(broker: &Broker) -> Result<(), ResponseError> {
     if !broker.role.is_master() {
         // The role generation ends shortly after a master stops accepting writes, so check the role too.
         let was_master = broker.store.role_generation() > RoleGeneration::default()
@@ -274,10 +292,6 @@ pub(crate) fn check_role(broker: &Broker) -> Result<(), ResponseError> {
 
     if broker.is_stopping() {
         return Err(ResponseError::shutting_down());
-    }
-    if !broker.live.may_write(now_ms) {
-        let remark = format!("the broker[{}] sending message is forbidden", broker.address().ip());
-        return Err(ResponseError::no_permission(remark));
     }
     Ok(())
 }
@@ -374,6 +388,9 @@ fn check_batched(reserved: &Reserved<'_>, len: usize) -> Result<(), ResponseErro
     if reserved.transaction {
         return Err(transactional_batch_error());
     }
+    if reserved.cancels_timer {
+        return Err(cancellation_error("in a batch"));
+    }
     if let Some(delay) = reserved.delay.filter(|d| *d != "0") {
         let remark = format!("delayed messages cannot be sent in a batch (delay {delay})");
         return Err(ResponseError::illegal_message(remark));
@@ -383,6 +400,14 @@ fn check_batched(reserved: &Reserved<'_>, len: usize) -> Result<(), ResponseErro
 
 fn transactional_batch_error() -> ResponseError {
     ResponseError::illegal_message("transactional messages cannot be sent in a batch")
+}
+
+/// Rejects a message with `TIMER_DEL_UNIQKEY` that is sent in a way in which it cannot cancel a timer.
+#[cold]
+pub(super) fn cancellation_error(how: &str) -> ResponseError {
+    ResponseError::illegal_message(format!(
+        "timer message illegal, TIMER_DEL_UNIQKEY cannot be sent {how}: send it on its own to the timer's topic"
+    ))
 }
 
 #[inline(always)]
@@ -395,6 +420,10 @@ fn push_one(
     pending: &mut PendingSend,
 ) -> Result<(), ResponseError> {
     let reserved = properties::reserved(record.properties);
+    if reserved.cancels_timer {
+        // The session passes any send that fails here to `cancel_timer`, so only a reply gets this error.
+        return Err(cancellation_error("as a reply"));
+    }
     if reserved.pop_handle {
         // Strip the receipt handle of a popped message that is being re-sent, or consumers would acknowledge the
         // original with it.

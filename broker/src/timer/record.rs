@@ -19,6 +19,18 @@ const RESERVED_PROPERTY_BYTES: usize = 100;
 /// # Errors
 /// The timer properties are invalid. The error is the remark for the producer.
 pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result<Option<i64>, String> {
+    // As in Java, a delivered timer message that is sent again is not delayed again.
+    if properties::get(properties, names::TIMER_OUT_MS).is_some() {
+        return Ok(None);
+    }
+    Ok(named_time(properties, now_ms, max_delay)?.filter(|due_ms| *due_ms > now_ms))
+}
+
+/// Returns the time that the timer properties name, which may have passed, or `None` if there are none.
+///
+/// # Errors
+/// They are invalid. The error is the remark for the producer.
+pub fn named_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result<Option<i64>, String> {
     let get = |name| properties::get(properties, name);
     // In Java's order of precedence: property name, base time, unit.
     let forms = [
@@ -28,14 +40,6 @@ pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Res
     ];
     let requested = forms.into_iter().find_map(|form| Some((form, get(form.0)?)));
     let Some(((name, from_ms, unit_ms), text)) = requested else { return Ok(None) };
-
-    // As in Java, a delivered timer message that is sent again is not delayed again.
-    if get(names::TIMER_OUT_MS).is_some() {
-        return Ok(None);
-    }
-    if get(names::TIMER_DEL_UNIQKEY).is_some() {
-        return Err("timer message illegal, TIMER_DEL_UNIQKEY cannot be sent: use recallMessage".to_owned());
-    }
 
     let number: i64 =
         text.parse().map_err(|_| format!("timer message illegal, {name} {text} is not a number"))?;
@@ -47,7 +51,7 @@ pub fn requested_time(properties: &str, now_ms: i64, max_delay: Duration) -> Res
              ({name} {text}, timerMaxDelaySec)"
         ));
     }
-    Ok((due_ms > now_ms).then_some(due_ms))
+    Ok(Some(due_ms))
 }
 
 /// Returns the properties of a timer's pending record.
@@ -94,10 +98,14 @@ fn with_target<'p>(
 /// Returns the key that matches a recall to a timer with the same time: topic and unique key.
 pub(super) fn identity(record: &Record<'_>) -> String {
     let get = |name| properties::get(record.properties, name);
-    let prefix = format!("{}+", get(names::REAL_TOPIC).unwrap_or(""));
-    // From 5.4 on, Java's recalls have the key alone.
-    let recalled = get(names::TIMER_DEL_UNIQKEY).map(|key| key.strip_prefix(&prefix).unwrap_or(key));
-    prefix + recalled.or(get(names::UNIQ_KEY)).unwrap_or("")
+    let topic = get(names::REAL_TOPIC).unwrap_or("");
+    let recalled = get(names::TIMER_DEL_UNIQKEY).map(|key| recalled_id(topic, key));
+    format!("{topic}+{}", recalled.or(get(names::UNIQ_KEY)).unwrap_or(""))
+}
+
+/// Returns the unique key in a value of `TIMER_DEL_UNIQKEY`. Java 5.3.2 and 5.3.3 put the topic and `+` before it.
+pub(super) fn recalled_id<'k>(topic: &str, key: &'k str) -> &'k str {
+    key.strip_prefix(topic).and_then(|rest| rest.strip_prefix('+')).unwrap_or(key)
 }
 
 /// Returns the properties of a delivery. `seen` is that of [`super::frontier::Frontier::pass`].

@@ -11,7 +11,7 @@ use protocol::codes::ResponseCode;
 use protocol::message::{NewRecord, Record};
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
-use store::{Batch, RoleGeneration};
+use store::{Batch, RoleGeneration, Stored};
 
 use super::frontier::Frontier;
 use super::index::Index;
@@ -32,6 +32,14 @@ use crate::writes::append::{Appended, append, internal_batch};
 /// Log growth that forces a checkpoint while timers are pending. Bounds the log that the next master reads before it
 /// delivers.
 const CHECKPOINT_INTERVAL_BYTES: u64 = 64 << 20;
+
+/// A recall that was appended to the log.
+pub struct Recall {
+    /// The position of its record.
+    pub stored: Stored,
+    /// What its response must wait for.
+    pub ack_condition: Option<AckCondition>,
+}
 
 /// Delivers the timers of one role generation.
 pub struct Scheduler {
@@ -131,7 +139,7 @@ impl Scheduler {
         replica: &Replica,
         handle: &RecallHandle,
         now_ms: i64,
-    ) -> Result<Option<AckCondition>, ResponseError> {
+    ) -> Result<Recall, ResponseError> {
         let invalid = |reason| {
             Err(ResponseError::new(
                 ResponseCode::ILLEGAL_OPERATION,
@@ -165,8 +173,9 @@ impl Scheduler {
         let mut batch = Batch::default();
         batch.set_role_generation(self.generation);
         self.queue.push(&mut batch, &recall);
-        let Appended { ack_condition, failure, stored } = append(replica, &mut batch, Instant::now());
-        if stored == 1 { Ok(ack_condition) } else { Err(append_error(failure.as_ref())) }
+        let Appended { ack_condition, failure, .. } = append(replica, &mut batch, Instant::now());
+        let stored = batch.stored(0).ok_or_else(|| append_error(failure.as_ref()))?;
+        Ok(Recall { stored, ack_condition })
     }
 
     /// Writes a final checkpoint, so that the next master need not scan the log.

@@ -373,6 +373,28 @@ impl MockSlave {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cancellation_of_a_timer_is_acknowledged_only_when_a_slave_has_it() {
+    let (_dir, broker) = start(&[]).await;
+    let mut wire = broker.connect().await;
+    let mut slave = MockSlave::connect(broker.ha, 0).await;
+    slave.acknowledge(&broker.broker, 0).await;
+    broker.broker.put_topic(broker::tables::topics::read_write_topic("T", 1)).unwrap();
+
+    // Both arrive in one read, so the timer is not yet in the log when its cancellation is read.
+    let time = format!("TIMER_DELIVER_MS\u{1}{}\u{2}WAIT\u{1}false", broker::clock::now_ms() + 3_600_000);
+    let [timer, cancellation] =
+        ["UNIQ_KEY", "TIMER_DEL_UNIQKEY"].map(|name| format!("{time}\u{2}{name}\u{1}K"));
+    wire.queue(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", &timer), b"x", true);
+    let opaque =
+        wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", &cancellation), b"x").await;
+    wire.assert_no_response().await;
+
+    slave.acknowledge_all(&broker).await;
+    let response = wire.response().await;
+    assert_eq!((response.opaque, response.code), (opaque, ResponseCode::SUCCESS), "{response:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn topic_or_group_change_is_acknowledged_only_when_a_slave_has_it() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;

@@ -111,6 +111,8 @@ pub struct Reserved<'p> {
     pub pop_handle: bool,
     /// `_SYS_MSG_PRIORITY_` is present.
     pub priority: bool,
+    /// `TIMER_DEL_UNIQKEY` is present.
+    pub cancels_timer: bool,
 }
 
 /// Finds the reserved properties in one pass.
@@ -150,6 +152,7 @@ impl<'p> Reserved<'p> {
             names::TRANSACTION_PREPARED => self.transaction = value == "true",
             names::POP_HANDLE => self.pop_handle = true,
             names::PRIORITY => self.priority = true,
+            names::TIMER_DEL_UNIQKEY => self.cancels_timer = true,
             _ => {}
         }
     }

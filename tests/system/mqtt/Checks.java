@@ -78,6 +78,12 @@ public final class Checks {
             v5.publish(NAME, new MqttMessage(payload, 2, false, properties)).waitForCompletion();
             expect(payload, "warm", "°C");
 
+            // A broker would take this property for the cancellation of a timer, and not store the message.
+            properties = new MqttProperties();
+            properties.setUserProperties(List.of(new UserProperty("TIMER_DEL_UNIQKEY", "id"), new UserProperty("unit", "°F")));
+            v5.publish(NAME, new MqttMessage(payload, 1, false, properties)).waitForCompletion();
+            expect(payload, null, "°F");
+
             var message = new Message("t", "cold", payload);
             message.putUserProperty("originMqttTopic", NAME);
             message.putUserProperty("unit", "K");

@@ -1,5 +1,7 @@
 //! Timer scenarios that need more time or more messages than a random run has.
 
+mod cancellation;
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -319,7 +321,7 @@ fn timers_over_their_disk_quota_are_rejected_until_some_are_delivered() {
 fn invalid_timers_are_rejected_and_due_ones_are_delivered_immediately() {
     let scenario = Scenario::begin(|config| config.timers.max_delay = Duration::from_secs(600));
     let long = format!("9\u{2}k\u{1}{}", "v".repeat(32_600));
-    for wrong in ["601", "9223372036854775807", "soon", "9\u{2}TIMER_DEL_UNIQKEY\u{1}x", &long] {
+    for wrong in ["601", "9223372036854775807", "soon", &long] {
         assert_eq!(
             scenario.send(0, &format!("TIMER_DELAY_SEC\u{1}{wrong}")).code,
             ResponseCode::MESSAGE_ILLEGAL

@@ -37,9 +37,10 @@ public class Messages extends Checks {
     public void headersAndTypedPropertiesSurvive() throws Exception {
         JMSContext jms = open(A);
         Message sent = jms.createMessage();
-        // DELAY would be a delay level of two hours to a broker.
-        Map<String, Object> properties = Map.of("z", true, "b", (byte) -1, "h", (short) 2, "DELAY", 18, "l", Long.MIN_VALUE,
-            "f", 0.1f, "d", 0.1, "s", TEXT, "empty", "", "JMSXGroupID", "g");
+        // DELAY would be a delay level of two hours to a broker, and TIMER_DEL_UNIQKEY the cancellation of a timer.
+        Map<String, Object> properties = new HashMap<>(Map.of("z", true, "b", (byte) -1, "h", (short) 2, "DELAY", 18, "l", Long.MIN_VALUE,
+            "f", 0.1f, "d", 0.1, "s", TEXT, "empty", "", "JMSXGroupID", "g"));
+        properties.put("TIMER_DEL_UNIQKEY", "id");
         for (var property : properties.entrySet()) sent.setObjectProperty(property.getKey(), property.getValue());
         jms.createProducer().setJMSCorrelationID("c").setJMSType("t").setJMSReplyTo(topic).setPriority(9).setTimeToLive(3_600_000).send(queue, sent);
         Message got = next(jms.createConsumer(queue));

@@ -24,6 +24,7 @@ final class Suite {
     static void register(Registry r, Options o) {
         Core.register(r);
         Features.register(r);
+        TimerCancellation.register(r);
         Compat.register(r);
         Archived.register(r);
     }
