@@ -265,6 +265,7 @@ fn run_bodies(bytes: &[u8]) {
         subscription_group::SubscriptionGroupConfig subscription_group::SubscriptionGroupWrapper
         subscription_group::SubscriptionGroupList time_span::ConsumeTimeSpans topic_config::TopicConfig
         topic_config::TopicConfigSerializeWrapper topic_config::TopicConfigAndMappingSerializeWrapper
+        topic_config::DeleteTopicList subscription_group::DeleteGroupList
         topic_config::CreateTopicList topic_list::TopicList topic_queue_mapping::TopicQueueMappingInfo
     }
 }

@@ -3,7 +3,7 @@
 //! already checked the names in the request.
 
 use access::{Actions, Mode, Principal, Privilege, Requirement};
-use protocol::bodies::topic_config::CreateTopicList;
+use protocol::bodies::topic_config::{CreateTopicList, DeleteTopicList};
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
@@ -92,6 +92,10 @@ impl<'a> Request<'a> {
             }
             RequestCode::DELETE_TOPIC_IN_BROKER => {
                 self.require(self.sharing_groups(&field("topic"), Actions::DELETE))
+            }
+            RequestCode::DELETE_TOPIC_IN_BROKER_LIST => {
+                let topics = DeleteTopicList::decode(frame.body)?.topic_list;
+                self.require(topics.iter().flat_map(|topic| self.sharing_groups(topic, Actions::DELETE)))
             }
             RequestCode::RECALL_MESSAGE => self.require(self.sharing_groups(&field("topic"), Actions::SUB)),
             RequestCode::UPDATE_AND_CREATE_TOPIC => {

@@ -181,6 +181,7 @@ requests! {
     UPDATE_AND_CREATE_TOPIC                  Broker     NoChanges Required     Other     Provisioning;
     UPDATE_AND_CREATE_TOPIC_LIST             Broker     NoChanges Required     Other     Provisioning;
     DELETE_TOPIC_IN_BROKER                   Broker     NoChanges Required     Other     General;
+    DELETE_TOPIC_IN_BROKER_LIST              Broker     NoChanges Required     Other     General;
     GET_ALL_TOPIC_CONFIG                     Broker     Serve     Never        Other     General;
     GET_ORDERED_TOPICS                       Broker     NoChanges Required     Other     General;
     SET_QUEUE_LAYOUT                         Broker     NoChanges Required     Other     Provisioning;
@@ -193,6 +194,7 @@ requests! {
     UPDATE_AND_CREATE_SUBSCRIPTIONGROUP      Broker     NoChanges Required     Other     Provisioning;
     UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST Broker     NoChanges Required     Other     Provisioning;
     DELETE_SUBSCRIPTIONGROUP                 Broker     NoChanges Required     Other     General;
+    DELETE_SUBSCRIPTION_GROUP_LIST           Broker     NoChanges Required     Other     General;
     GET_ALL_SUBSCRIPTIONGROUP_CONFIG         Broker     Serve     Never        Other     General;
     GET_SUBSCRIPTIONGROUP_CONFIG             Broker     Serve     Never        Other     General;
     UPDATE_AND_GET_GROUP_FORBIDDEN           Broker     NoChanges Required     Other     General;

@@ -18,9 +18,9 @@ use crate::connection::requests::{self, OnSlave, Server};
 use crate::connection::response::HandlerResult;
 use crate::connection::subscription_wait;
 use crate::handlers::admin::{
-    cleaning, connections, consumers, disk, find_messages, groups, ha, lag_list, lag_remedies, message_state,
-    messages, offsets, queue_layouts, queues, replication, runtime, settings, stats, topics, unsupported,
-    users,
+    cleaning, connections, consumers, deletion_lists, disk, find_messages, groups, ha, lag_list,
+    lag_remedies, message_state, messages, offsets, queue_layouts, queues, replication, runtime, settings,
+    stats, topics, unsupported, users,
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, queue_offset, recall_message, resend, resolved_transactions,
@@ -38,7 +38,11 @@ use crate::transactions::{listing, resume};
 pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, ResponseError> {
     let Request { broker, peer, frame, may_block } = request;
     if !broker.role.is_master() {
-        if caller.code == RequestCode::DELETE_TOPIC_IN_BROKER && broker.failover.is_none() {
+        let deletes_topics = matches!(
+            caller.code,
+            RequestCode::DELETE_TOPIC_IN_BROKER | RequestCode::DELETE_TOPIC_IN_BROKER_LIST
+        );
+        if deletes_topics && broker.failover.is_none() {
             return Ok(topics::delete_on_slave());
         }
         check_on_slave(caller.code)?;
@@ -242,6 +246,10 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             topics::delete(broker, &decode(frame)?, frame.header.ext.get("groupName").as_deref())?;
             after_registration(broker, after_replication(HandlerResult::success()))
         }
+        RequestCode::DELETE_TOPIC_IN_BROKER_LIST => {
+            blocking(|| deletion_lists::delete_topics(broker, &decode_body(raw_body)?))?;
+            after_registration(broker, after_replication(HandlerResult::success()))
+        }
         RequestCode::GET_ALL_TOPIC_CONFIG => {
             blocking(|| decode(frame).map(|page| topics::all(broker, &page)))?
         }
@@ -272,6 +280,10 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         }
         RequestCode::DELETE_SUBSCRIPTIONGROUP => {
             groups::delete(broker, &decode(frame)?)?;
+            after_replication(HandlerResult::success())
+        }
+        RequestCode::DELETE_SUBSCRIPTION_GROUP_LIST => {
+            blocking(|| deletion_lists::delete_groups(broker, &decode_body(raw_body)?))?;
             after_replication(HandlerResult::success())
         }
         RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => {

@@ -132,6 +132,13 @@ pub fn charge_copy(bytes: usize) -> Result<(), ResponseError> {
     }
 }
 
+/// Counts further requests for the tenant of the current one, which does the work of several.
+pub fn charge_requests(count: usize) {
+    if let Some(meter) = Tenant::current().and_then(|tenant| tenant.meter) {
+        meter.charge(Rate::Requests, count as u64, Instant::now());
+    }
+}
+
 /// Returns whether the response to a request counts against `receiveBytesPerSecond`.
 pub fn returns_messages(code: RequestCode) -> bool {
     matches!(requests::quota(code), Quota::Poll | Quota::Lookup)

@@ -8,6 +8,7 @@ mod cold_reads;
 mod command_line;
 mod consumer_lag;
 mod delayed;
+mod deletion_lists;
 mod features;
 mod find_messages;
 mod flush;

@@ -9,7 +9,7 @@ use broker::pop::revive;
 use broker::tables::topics::read_write_topic;
 use broker::transactions::checks::Round;
 use broker::writes::append;
-use protocol::bodies::acl::{AclInfo, EntryInfo, PolicyInfo, UserInfo};
+use protocol::bodies::acl::{AclInfo, EntryInfo, PolicyInfo, Quotas, UserInfo};
 use protocol::codes::{RequestCode as Code, ResponseCode};
 use protocol::frame::CommandHead;
 use protocol::message::{self, Decoded, NewRecord};
@@ -126,6 +126,10 @@ impl Fixture {
 }
 
 fn account(name: &str, allowed: &[&str], denied: &[&str]) -> Account {
+    account_with_quotas(name, allowed, denied, None)
+}
+
+fn account_with_quotas(name: &str, allowed: &[&str], denied: &[&str], quotas: Option<Quotas>) -> Account {
     let entry = |resource: &&str| EntryInfo {
         resource: (*resource).to_owned(),
         actions: vec!["All".to_owned()],
@@ -133,8 +137,12 @@ fn account(name: &str, allowed: &[&str], denied: &[&str]) -> Account {
         source_ips: Vec::new(),
     };
     let policy = PolicyInfo { entries: allowed.iter().chain(denied).map(entry).collect(), policy_type: None };
-    let user =
-        UserInfo { username: name.to_owned(), password: Some(Secret::new("pw")), ..UserInfo::default() };
+    let user = UserInfo {
+        username: name.to_owned(),
+        password: Some(Secret::new("pw")),
+        quotas,
+        ..UserInfo::default()
+    };
     Account::from_wire(&user, Some(&AclInfo { policies: vec![policy], ..AclInfo::default() })).unwrap()
 }
 
@@ -263,6 +271,8 @@ async fn ambiguous_retry_topic_is_changed_only_with_permission_on_all_its_groups
     }
     let list = format!(r#"{{"topicConfigList":[{{"topicName":"{SHARED}","perm":0}}]}}"#);
     assert_eq!(f.call("other", Code::UPDATE_AND_CREATE_TOPIC_LIST, "", &list).await.code, DENIED);
+    let list = format!(r#"{{"topicList":["{SHARED}"]}}"#);
+    assert_eq!(f.call("other", Code::DELETE_TOPIC_IN_BROKER_LIST, "", &list).await.code, DENIED);
     // A gateway deletes the retry topic of a JMS subscription.
     let unsubscribe = format!("topic={SHARED}&groupName=pay_eu_bills");
     assert_eq!(f.call("inner", Code::DELETE_TOPIC_IN_BROKER, &unsubscribe, "").await.code, OK);
@@ -337,6 +347,77 @@ async fn dead_letter_names_the_topic_that_stored_the_message() {
     }
     let letters = f.pull("owner", "%DLQ%pay_eu", "pay_eu").await;
     assert_eq!(["RETRY_TOPIC", "DLQ_ORIGIN_TOPIC"].map(|name| values(&letters, name)), [["bills"; 3]; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn list_is_deleted_only_with_permission_on_every_name() {
+    let f = Fixture::start().await;
+    let broker = &f.server.broker;
+    broker.group_or_create("pay").unwrap();
+    let existing = || {
+        let topics = ["eu_bills", "bills"].map(|name| broker.topics.get(name).is_some());
+        (topics, ["pay", "pay_eu"].map(|name| broker.groups.get(name).is_some()))
+    };
+
+    assert_eq!(
+        f.call("other", Code::DELETE_TOPIC_IN_BROKER_LIST, "", r#"{"topicList":["eu_bills","bills"]}"#)
+            .await
+            .code,
+        DENIED
+    );
+    assert_eq!(
+        f.call("other", Code::DELETE_SUBSCRIPTION_GROUP_LIST, "", r#"{"groupNameList":["pay","pay_eu"]}"#)
+            .await
+            .code,
+        DENIED
+    );
+    assert_eq!(existing(), ([true, true], [true, true]));
+
+    assert_eq!(
+        f.call("other", Code::DELETE_TOPIC_IN_BROKER_LIST, "", r#"{"topicList":["eu_bills"]}"#).await.code,
+        OK
+    );
+    assert_eq!(
+        f.call("other", Code::DELETE_SUBSCRIPTION_GROUP_LIST, "", r#"{"groupNameList":["pay"]}"#).await.code,
+        OK
+    );
+    assert_eq!(existing(), ([false, true], [false, true]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_name_of_a_deleted_list_counts_against_the_quota() {
+    let f = Fixture::start().await;
+    for (name, code, field) in [
+        ("ann", Code::DELETE_TOPIC_IN_BROKER_LIST, "topicList"),
+        ("bob", Code::DELETE_SUBSCRIPTION_GROUP_LIST, "groupNameList"),
+    ] {
+        let quotas = Some(Quotas { requests_per_second: Some(1), ..Quotas::default() });
+        let user = account_with_quotas(name, &["Topic:*", "Group:*"], &[], quotas);
+        f.server.broker.access.authorizer.put_account(user);
+
+        let list = serde_json::json!({ field: vec!["eu_bills"; 1_000] }).to_string();
+        assert_eq!(f.call(name, code, "", &list).await.code, OK);
+        assert_eq!(f.call(name, code, "", &list).await.code, ResponseCode::SYSTEM_BUSY);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timer_is_cancelled_only_by_a_sender_of_its_topic() {
+    let f = Fixture::start().await;
+    let send = Code::SEND_MESSAGE_V2;
+    let time = format!("TIMER_DELIVER_MS={}", now_ms() + 3_600_000);
+    assert_eq!(f.send("owner", send, "bills", &format!("{time} UNIQ_KEY=K")).await, OK);
+    let timer_records = || f.server.broker.store.queue(TIMER_TOPIC, 0).unwrap().next();
+
+    for key in ["K", "bills+K"] {
+        let cancellation = format!("{time} TIMER_DEL_UNIQKEY={key} REAL_TOPIC=bills");
+        assert_eq!(f.send("other", send, "bills", &cancellation).await, DENIED);
+        assert_eq!(f.send("other", send, "eu_bills", &cancellation).await, MISSING);
+    }
+    assert_eq!(timer_records(), 1);
+
+    assert_eq!(f.send("owner", send, "bills", &format!("{time} TIMER_DEL_UNIQKEY=K")).await, OK);
+    assert_eq!(timer_records(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

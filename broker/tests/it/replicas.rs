@@ -405,13 +405,15 @@ async fn topic_or_group_change_is_acknowledged_only_when_a_slave_has_it() {
     let (group_text, topics) = (br#"{"groupName":"G"}"#, br#"{"topicConfigList":[{"topicName":"U"}]}"#);
     let groups = br#"{"groupConfigList":[{"groupName":"H"}]}"#;
     type Request<'a> = (RequestCode, &'a [(&'a str, &'a str)], &'a [u8]);
-    let changes: [Request<'_>; 6] = [
+    let changes: [Request<'_>; 8] = [
         (RequestCode::UPDATE_AND_CREATE_TOPIC, &topic, b""),
         (RequestCode::UPDATE_AND_CREATE_TOPIC_LIST, &[], topics),
         (RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], group_text),
         (RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, &[], groups),
         (RequestCode::DELETE_TOPIC_IN_BROKER, &named, b""),
         (RequestCode::DELETE_SUBSCRIPTIONGROUP, &group, b""),
+        (RequestCode::DELETE_TOPIC_IN_BROKER_LIST, &[], br#"{"topicList":["U"]}"#),
+        (RequestCode::DELETE_SUBSCRIPTION_GROUP_LIST, &[], br#"{"groupNameList":["H"]}"#),
     ];
     for (code, fields, body) in changes {
         let before = broker.store.written();

@@ -73,6 +73,7 @@ async fn a_slave_takes_no_messages_and_no_changes_of_its_tables() {
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
         RequestCode::DELETE_SUBSCRIPTIONGROUP,
+        RequestCode::DELETE_SUBSCRIPTION_GROUP_LIST,
     ] {
         let response = wire.call(code, &[("topic", "T"), ("groupName", "G")], b"{}").await;
         assert_eq!(response.code, ResponseCode::SYSTEM_ERROR, "{code:?}");
@@ -83,6 +84,8 @@ async fn a_slave_takes_no_messages_and_no_changes_of_its_tables() {
     }
     let deletion = wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
     assert_eq!(deletion.code, ResponseCode::SUCCESS, "Apache's tools ask slaves too");
+    let deletion = wire.call(RequestCode::DELETE_TOPIC_IN_BROKER_LIST, &[], br#"{"topicList":["T"]}"#).await;
+    assert_eq!(deletion.code, ResponseCode::SUCCESS);
     assert_eq!(broker.store.queue("T", 0).unwrap().next(), 3, "nothing was stored or deleted");
 }
 

@@ -8,8 +8,8 @@ use protocol::binary::Binary;
 use protocol::bodies::acl::{AclInfo, REPLACE, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::route::TopicRouteData;
-use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
-use protocol::bodies::topic_config::CreateTopicList;
+use protocol::bodies::subscription_group::{DeleteGroupList, SubscriptionGroupConfig, SubscriptionGroupList};
+use protocol::bodies::topic_config::{CreateTopicList, DeleteTopicList};
 use protocol::codes::RequestCode as Code;
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
@@ -70,6 +70,8 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         Code::UPDATE_AND_CREATE_TOPIC_LIST
         | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
         | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
+        | Code::DELETE_TOPIC_IN_BROKER_LIST
+        | Code::DELETE_SUBSCRIPTION_GROUP_LIST
         | Code::STORE_DEAD_LETTERS
         | Code::STORE_LOSSES
         | Code::SET_QUEUE_LAYOUT
@@ -180,6 +182,9 @@ fn body_values(code: Code, body: &[u8]) -> Option<Map<String, Value>> {
         Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST => {
             list("groups", &SubscriptionGroupList::decode(body).ok()?.group_config_list)
         }
+        // The values repeat all names, because the resource has only the first ones.
+        Code::DELETE_TOPIC_IN_BROKER_LIST => object(&DeleteTopicList::decode(body).ok()?),
+        Code::DELETE_SUBSCRIPTION_GROUP_LIST => object(&DeleteGroupList::decode(body).ok()?),
         Code::REGISTER_TOPIC_IN_NAMESRV => list("queues", &TopicRouteData::decode(body).ok()?.queue_datas),
         Code::MQTT_DELETE => object(&match Delete::from_bytes(body).ok()? {
             Delete::Session { key } => json!({ "clientId": key.client_id, "user": key.user }),
@@ -272,6 +277,12 @@ mod tests {
             ("3001 username=x {password:'a", "User:x", json!({})),
             (format!("3007 subject=User:x {acl}").as_str(), "User:x", acl.clone()),
             ("3008 subject=User:x resource=Topic:T", "User:x", json!({ "resource": "Topic:T" })),
+            ("5002 {topicList:['A','B']}", "Topic:A,Topic:B", json!({ "topicList": ["A", "B"] })),
+            (
+                "5003 {groupNameList:['G'],cleanOffset:true}",
+                "Group:G",
+                json!({ "cleanOffset": true, "groupNameList": ["G"] }),
+            ),
             ("17 topic=T perm=4", "Topic:T", json!({ "perm": "4" })),
             ("222 topic=T group=G timestamp=7", "Group:G,Topic:T", json!({ "timestamp": "7" })),
             ("1002 brokerName=b brokerId=2 token=t", "Broker:b", json!({ "brokerId": "2" })),

@@ -8,8 +8,8 @@ use protocol::bodies::heartbeat::HeartbeatData;
 use protocol::bodies::lite::LiteSubscriptionCtl;
 use protocol::bodies::lock::LockBatch;
 use protocol::bodies::queue_layout::SetQueueLayout;
-use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
-use protocol::bodies::topic_config::CreateTopicList;
+use protocol::bodies::subscription_group::{DeleteGroupList, SubscriptionGroupConfig, SubscriptionGroupList};
+use protocol::bodies::topic_config::{CreateTopicList, DeleteTopicList};
 use protocol::codes::RequestCode as Code;
 use protocol::frame::FrameView;
 use protocol::json::{JsonBody, JsonError};
@@ -389,6 +389,16 @@ fn body_requirements(
         Code::UPDATE_AND_CREATE_TOPIC_LIST => {
             for topic in CreateTopicList::decode(body)?.topic_config_list {
                 require(Requirement::topic(&topic.topic_name, Actions::CREATE));
+            }
+        }
+        Code::DELETE_TOPIC_IN_BROKER_LIST => {
+            for topic in DeleteTopicList::decode(body)?.topic_list {
+                require(Requirement::topic(&topic, Actions::DELETE));
+            }
+        }
+        Code::DELETE_SUBSCRIPTION_GROUP_LIST => {
+            for group in DeleteGroupList::decode(body)?.group_name_list {
+                require(Requirement::group(&group, Actions::DELETE));
             }
         }
         Code::SET_QUEUE_LAYOUT => {

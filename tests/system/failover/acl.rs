@@ -642,6 +642,7 @@ fn sample<'a>(code: i32, id: &'a str, offset: &'a str) -> (Vec<(&'a str, &'a str
     let any = json!({
         "topic": "BrokenTopic", "consumerGroup": "BrokenGroup", "mode": "POP", "password": "another",
         "topicConfigList": [{"topicName": "New"}], "groupConfigList": [{"groupName": "New"}],
+        "topicList": ["BrokenTopic"], "groupNameList": ["BrokenGroup"],
         "acks": [{"c": "BrokenGroup", "t": "BrokenTopic"}], "subscriptionSet": [{"group": "BrokenGroup", "topic": "BrokenTopic"}],
         "policies": [{"entries": [{"resource": "*", "actions": ["All"], "decision": "Allow"}]}],
     });

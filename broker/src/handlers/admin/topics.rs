@@ -96,12 +96,7 @@ fn stored_attributes(broker: &Broker, topic: &str) -> BTreeMap<String, String> {
 /// Deletes a topic with its messages and the offsets on it. A gateway names the group for which it deletes a retry
 /// topic; the topic then stays if it may hold the POP retries of another group.
 pub fn delete(broker: &Broker, r: &TopicName<'_>, for_group: Option<&str>) -> Result<(), ResponseError> {
-    if r.topic.trim().is_empty() {
-        return Err(ResponseError::invalid("The specified topic is blank."));
-    }
-    if broker.topics.is_system(&r.topic) {
-        return Err(ResponseError::invalid(format!("The topic[{}] is conflict with system topic.", r.topic)));
-    }
+    check_deletable(broker, &r.topic)?;
 
     if let Some(group) = for_group
         && broker.topics.get(&r.topic).is_some()
@@ -110,6 +105,16 @@ pub fn delete(broker: &Broker, r: &TopicName<'_>, for_group: Option<&str>) -> Re
         return Ok(());
     }
     broker.delete_topic(&r.topic)
+}
+
+pub(super) fn check_deletable(broker: &Broker, topic: &str) -> Result<(), ResponseError> {
+    if topic.trim().is_empty() {
+        return Err(ResponseError::invalid("The specified topic is blank."));
+    }
+    if broker.topics.is_system(topic) {
+        return Err(ResponseError::invalid(format!("The topic[{topic}] is conflict with system topic.")));
+    }
+    Ok(())
 }
 
 /// Accepts a topic deletion on a slave of a fixed (not elected) master without deleting anything; the deletion is

@@ -160,3 +160,12 @@ pub struct GroupForbidden {
 pub struct SubscriptionGroupList {
     pub group_config_list: Vec<SubscriptionGroupConfig>,
 }
+
+/// Several groups to delete at once (DELETE_SUBSCRIPTION_GROUP_LIST).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeleteGroupList {
+    /// Whether to delete their offsets too.
+    pub clean_offset: bool,
+    pub group_name_list: Vec<String>,
+}

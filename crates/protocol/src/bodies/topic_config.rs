@@ -144,3 +144,10 @@ impl From<TopicConfigSerializeWrapper> for TopicConfigAndMappingSerializeWrapper
 pub struct CreateTopicList {
     pub topic_config_list: Vec<TopicConfig>,
 }
+
+/// Several topics to delete at once (DELETE_TOPIC_IN_BROKER_LIST).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeleteTopicList {
+    pub topic_list: Vec<String>,
+}
