@@ -9,6 +9,26 @@ use store::AppendError;
 /// Suffix of remarks about topics and groups that do not exist, as in Java.
 pub const FAQ: &str = "\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ for further details.";
 
+/// The reason and the remedy for each kind of topic that Gantry lacks. See
+/// `docs/internals/decisions/0047-unsupported-topic-kinds.md`.
+pub mod lacking {
+    /// For request 513.
+    pub const STATIC_TOPICS: &str = "there are no static topics; create an ordinary topic with updateTopic, or one \
+        whose keys keep their queues during scaling with `gantry topic create --ordered`; for RocketMQ Streams, create \
+        its shuffle and state topics as ordinary ones before the job starts";
+    /// For `cleanup.policy=COMPACTION`.
+    pub const COMPACTION: &str = "there are no compacted topics; create an ordinary topic, and keep its messages \
+        long enough with fileReservedTime or the attribute reserve.time";
+    /// For `queue.type=BatchCQ`, and for a batch that is marked for such a queue.
+    pub const BATCH_QUEUES: &str = "there are no batch consume queues; send batches to an ordinary topic";
+    /// For a topic whose name is that of a light message queue.
+    pub const LIGHT_QUEUES: &str = "there are no light message queues; use lite topics, or the MQTT gateway instead \
+        of rocketmq-mqtt";
+}
+
+/// Prefix of the names of light message queues.
+const LIGHT_QUEUE_PREFIX: &str = "%LMQ%";
+
 /// An error response to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResponseError {
@@ -100,6 +120,14 @@ impl ResponseError {
     /// Rejects a request for a topic that does not exist. Java's remark differs between requests.
     pub fn no_topic(remark: impl Into<String>) -> ResponseError {
         ResponseError::new(ResponseCode::TOPIC_NOT_EXIST, remark)
+    }
+
+    /// Adds the remedy to an error about a missing topic, if the client has asked for a light message queue.
+    pub fn with_remedy_for(mut self, topic: &str) -> ResponseError {
+        if topic.starts_with(LIGHT_QUEUE_PREFIX) {
+            self.remark = format!("{} ({})", self.remark, lacking::LIGHT_QUEUES);
+        }
+        self
     }
 
     /// Rejects a request for a consumer group that does not exist.

@@ -85,7 +85,7 @@ fn create_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Respon
 
 fn unknown_topic(topic: &str) -> ResponseError {
     let remark = format!("topic[{topic}] not exist, apply first please!{}", crate::connection::error::FAQ);
-    ResponseError::no_topic(remark)
+    ResponseError::no_topic(remark).with_remedy_for(topic)
 }
 
 /// Header fields of a send response, as an owned [`SendReply`].

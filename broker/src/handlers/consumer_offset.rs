@@ -150,7 +150,9 @@ pub fn update(
         return Err(ResponseError::no_group(format!("Group {} not exist!", r.consumer_group)));
     }
     if broker.topics.get(&r.topic).is_none() {
-        return Err(ResponseError::no_topic(format!("Topic {} not exist!", r.topic)));
+        return Err(
+            ResponseError::no_topic(format!("Topic {} not exist!", r.topic)).with_remedy_for(&r.topic)
+        );
     }
     if !(0..MAX_QUEUES).contains(&r.queue_id) || r.commit_offset < 0 {
         let remark = format!("offset {} of queue {} is invalid", r.commit_offset, r.queue_id);

@@ -21,7 +21,7 @@ use store::{Batch, Queue, RoleGeneration};
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::connection::caller::Caller;
-use crate::connection::error::{ResponseError, append_error};
+use crate::connection::error::{ResponseError, append_error, lacking};
 use crate::connection::tenant;
 use crate::handlers::{send_back, send_reply};
 use crate::pop::priority;
@@ -317,7 +317,7 @@ fn check_message(broker: &Broker, request: &SendMessage<'_>, body: &[u8]) -> Res
         ));
     }
     if request.sys_flag & INNER_BATCH != 0 {
-        return illegal("batches that are stored as one message are not supported yet".to_owned());
+        return illegal(format!("a batch cannot be stored as one message: {}", lacking::BATCH_QUEUES));
     }
     Ok(())
 }

@@ -14,6 +14,7 @@ pub fn find_topic(catalog: &Catalog, name: &str) -> Result<Arc<TopicConfig>, Res
 
 pub fn unknown_topic(name: &str) -> ResponseError {
     ResponseError::no_topic(format!("topic[{name}] not exist, apply first please! {FAQ}"))
+        .with_remedy_for(name)
 }
 
 /// Returns a consumer group that may read `topic`, creating the group if that is allowed.

@@ -36,3 +36,4 @@ mod switch;
 mod tables;
 mod tools;
 mod transactions;
+mod unsupported;

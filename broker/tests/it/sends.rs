@@ -113,7 +113,7 @@ async fn invalid_sends_are_rejected_with_their_codes() {
         (plain("T", "0", "TRAN_MSG\u{1}true\u{2}"), R::MESSAGE_ILLEGAL, "needs its producer group (PGROUP)"),
         (plain("%RETRY%a b", "0", ""), R::SUBSCRIPTION_GROUP_NOT_EXIST, "subscription group not exist, a b"),
         ((with(message_fields("T", "0", ""), "f", "4"), "x"), R::MESSAGE_ILLEGAL, "TRAN_MSG"),
-        ((with(message_fields("T", "0", ""), "f", "128"), "x"), R::MESSAGE_ILLEGAL, "not supported yet"),
+        ((with(message_fields("T", "0", ""), "f", "128"), "x"), R::MESSAGE_ILLEGAL, "batch consume queues"),
         (
             (with(message_fields("T", "0", ""), "e", "x"), "x"),
             R::SYSTEM_ERROR,

@@ -42,7 +42,7 @@ const fn row(keys: &'static [&'static str], harmless: &'static str, instead: &'s
     Ineffective { keys, harmless, instead }
 }
 
-pub(crate) const INEFFECTIVE: [Ineffective; 13] = [
+pub(crate) const INEFFECTIVE: [Ineffective; 15] = [
     row(
         &["storePathCommitLog"],
         "",
@@ -57,6 +57,16 @@ pub(crate) const INEFFECTIVE: [Ineffective; 13] = [
     row(&["enableAutoInSyncReplicas"], "false", "a fixed master always waits for `inSyncReplicas` replicas"),
     row(&["enableSlaveActingMaster"], "false", "for failover, set `enableControllerMode`"),
     row(&["rejectTransactionMessage"], "false", "transactional messages are always accepted"),
+    row(
+        &["enableCompaction"],
+        "false",
+        "there are no compacted topics; use an ordinary topic with enough retention",
+    ),
+    row(
+        &["enableLmq", "enableMultiDispatch"],
+        "false",
+        "there are no light message queues; use lite topics, which need no setting, or the MQTT gateway",
+    ),
     row(&["fetchNamesrvAddrByAddressServer", "fetchNameSrvAddrByDnsLookup"], "false", "set `namesrvAddr`"),
     row(&["metricsExporterType"], "DISABLE", "set `healthPort`, which serves `/metrics`"),
     row(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use client::topic_settings::RESERVE_TIME;
 use layout::declared;
 
-use crate::connection::error::ResponseError;
+use crate::connection::error::{ResponseError, lacking};
 
 type Attributes = BTreeMap<String, String>;
 
@@ -26,8 +26,8 @@ pub const TOPIC: Schema = Schema(&[
         ]),
     ),
     ("lite.topic.expiration", Values::Between(-1, 43_200)),
-    ("queue.type", Values::OnlyDefault("SimpleCQ")),
-    ("cleanup.policy", Values::OnlyDefault("DELETE")),
+    ("queue.type", Values::OnlyDefault { default: "SimpleCQ", remedy: lacking::BATCH_QUEUES }),
+    ("cleanup.policy", Values::OnlyDefault { default: "DELETE", remedy: lacking::COMPACTION }),
     (RESERVE_TIME, Values::Between(-1, i64::MAX)),
     (declared::ORDERED, Values::OneOf(&["true", "false"])),
     (
@@ -62,7 +62,10 @@ enum Values {
     /// A test of the value, and a description of what passes it.
     Matching(fn(&str) -> bool, &'static str),
     /// Any other value needs a feature that Gantry does not have.
-    OnlyDefault(&'static str),
+    OnlyDefault {
+        default: &'static str,
+        remedy: &'static str,
+    },
 }
 
 impl Schema {
@@ -126,8 +129,8 @@ impl Schema {
             {
                 format!("value is not in range({min}, {max})")
             }
-            Some(Values::OnlyDefault(only)) if value != *only => {
-                format!("{key} is not supported yet, except as {only}")
+            Some(Values::OnlyDefault { default, remedy }) if value != *default => {
+                format!("{key} must be {default}: {remedy}")
             }
             Some(_) => {
                 attributes.insert(key.to_owned(), value.to_owned());

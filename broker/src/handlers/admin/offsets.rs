@@ -205,7 +205,7 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
         return Err(ResponseError::failed("Can not reset offset in slave broker"));
     }
     let Some(config) = broker.topics.get(topic) else {
-        return Err(ResponseError::no_topic(format!("Topic {topic} does not exist")));
+        return Err(ResponseError::no_topic(format!("Topic {topic} does not exist")).with_remedy_for(topic));
     };
     if broker.groups.get(group).is_none() {
         return Err(ResponseError::no_group(format!("Group {group} does not exist")));

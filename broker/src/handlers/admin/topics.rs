@@ -138,7 +138,7 @@ pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
 /// Returns one topic.
 pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, ResponseError> {
     let remark = || format!("No topic in this broker. topic: {}", r.topic);
-    broker.topics.get(&r.topic).ok_or_else(|| ResponseError::no_topic(remark()))
+    broker.topics.get(&r.topic).ok_or_else(|| ResponseError::no_topic(remark()).with_remedy_for(&r.topic))
 }
 
 /// Returns the bounds of a topic's queues. Blocks on disk I/O.
@@ -173,5 +173,6 @@ pub fn system(broker: &Broker) -> TopicList {
 
 /// Returns a topic, or the error that Java's statistics requests give for an unknown one.
 pub(super) fn find(broker: &Broker, topic: &str) -> Result<Arc<TopicConfig>, ResponseError> {
-    broker.topics.get(topic).ok_or_else(|| ResponseError::no_topic(format!("topic[{topic}] not exist")))
+    let missing = || ResponseError::no_topic(format!("topic[{topic}] not exist")).with_remedy_for(topic);
+    broker.topics.get(topic).ok_or_else(missing)
 }

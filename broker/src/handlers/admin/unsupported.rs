@@ -2,7 +2,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 
-use crate::connection::error::ResponseError;
+use crate::connection::error::{ResponseError, lacking};
 
 /// Returns the error response for a request code that has no handler.
 pub fn error(code: RequestCode) -> ResponseError {
@@ -10,7 +10,7 @@ pub fn error(code: RequestCode) -> ResponseError {
     let reason = match code.0 {
         50..=54 => "there is no ACL 1.0; use createUser and createAcl, or `gantry access import`",
         354 | 355 => "Gantry does not use RocksDB; to export topics and groups, use exportMetadata",
-        513 => "there are no static topics; create an ordinary topic with updateTopic",
+        513 => lacking::STATIC_TOPICS,
         902 | 903 => "there are no broker containers; change brokers.groups in the manifest",
         2001..=2003 => "there is no flow control for cold data",
         2004 => "read-ahead is left to the operating system",
