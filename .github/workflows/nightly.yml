@@ -127,6 +127,63 @@ jobs:
             sed 's|.*/src/test/java/||; s/\.java$/$/' | tr / . | sort |
             xargs --verbose --max-args 1 tests/compat/suites/run gantry e2e
 
+  # See "Prebuilt software" in tests/compat/suites/README.md.
+  connectors:
+    name: Apache's ${{ matrix.suite }}
+    if: vars.CONNECTORS_URL != ''
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [connect, flink]
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: rust:1.95-bookworm
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
+    env:
+      GANTRY_BIN: target/debug/gantry
+      GANTRY_CACHE: /var/cache/gantry
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: tests/setup compat
+      - run: tests/compat/suites/fetch
+      - name: Unpack the prebuilt software
+        env:
+          URL: ${{ vars.CONNECTORS_URL }}
+          SHA256: ${{ vars.CONNECTORS_SHA256 }}
+        run: |
+          curl --fail --location --output "$RUNNER_TEMP/prebuilt.tar.gz" "$URL"
+          echo "$SHA256  $RUNNER_TEMP/prebuilt.tar.gz" | sha256sum --check
+          mkdir -p "$GANTRY_CACHE/suites/prebuilt"
+          tar -xzf "$RUNNER_TEMP/prebuilt.tar.gz" -C "$GANTRY_CACHE/suites/prebuilt"
+      - run: cargo build --locked --workspace --bins
+      - run: tests/compat/suites/run gantry ${{ matrix.suite }}
+
+  # The compatibility page lists both, and `make compat` runs neither.
+  clients:
+    name: The C++ client and Apache's proxy
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: rust:1.95-bookworm
+      options: --user root --privileged --init --volume /tmp --volume /usr:/runner/usr --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: tests/setup compat
+      - run: tests/compat/build languages-python
+      - run: make compat ONLY='test(/^languages::.*_serves_/)'
+        env:
+          LANGUAGES_CLIENT: python
+      # docs/internals/compatibility-tests.md explains the exception.
+      - if: ${{ !cancelled() }}
+        run: GANTRY_BIN=target/debug/gantry tests/compat/reference/proxy --except simple-invisible-over
+
   # A check that passes against a stub proves nothing about Gantry.
   self-test:
     name: Java checks against stubs

@@ -4,6 +4,7 @@
 mod broker_layers;
 mod builds;
 mod charts;
+mod compatibility;
 mod docs;
 mod layers;
 mod manual;
