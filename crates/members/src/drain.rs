@@ -5,6 +5,7 @@ pub(crate) mod archived;
 pub(crate) mod broadcasts;
 pub(crate) mod dead_letters;
 pub(crate) mod first_readers;
+pub(crate) mod late_readers;
 pub(crate) mod losses;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;

@@ -138,6 +138,17 @@ impl Snapshot {
         readers
     }
 
+    /// Returns how many messages of one of its own topics the broker has yet to deliver or resolve.
+    pub(crate) fn unread_by_broker(&self, name: &str, topic: &Topic) -> u64 {
+        match kind(name) {
+            Kind::Delayed => lag(topic, |queue| self.delay_offsets.get(&(queue + 1)).copied()),
+            Kind::Timers => self.pending_timers,
+            Kind::Half => lag(topic, |queue| self.offsets(name, HALF_READER)?.get(&queue).copied()),
+            Kind::UnknownSystem => lag(topic, |_| None),
+            Kind::Consumable | Kind::DeadLetters | Kind::Discarded | Kind::Internal => 0,
+        }
+    }
+
     fn unread(&self, name: &str, topic: &Topic, group: &str) -> u64 {
         let offsets = self.offsets(name, group);
         let lite = self.unread_lite.get(&format!("{name}@{group}")).copied();
@@ -230,17 +241,10 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
     let mut lags: Vec<(u64, String)> = Vec::new();
     for (name, topic) in &snapshot.topics {
         let before = outstanding.remaining;
-        let own = match kind(name) {
-            Kind::Delayed => lag(topic, |queue| snapshot.delay_offsets.get(&(queue + 1)).copied()),
-            Kind::Timers => snapshot.pending_timers,
-            Kind::Half => lag(topic, |queue| snapshot.offsets(name, HALF_READER)?.get(&queue).copied()),
-            Kind::UnknownSystem => lag(topic, |_| None),
-            Kind::Discarded | Kind::Internal => 0,
-            Kind::Consumable | Kind::DeadLetters => {
-                count_readers(snapshot, name, topic, &mut outstanding, &mut lags);
-                0
-            }
-        };
+        if matches!(kind(name), Kind::Consumable | Kind::DeadLetters) {
+            count_readers(snapshot, name, topic, &mut outstanding, &mut lags);
+        }
+        let own = snapshot.unread_by_broker(name, topic);
         if own > 0 {
             outstanding.remaining = outstanding.remaining.saturating_add(own);
             lags.push((own, format!("{name}: {own}")));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use admin::transactions::{self, Open};
-use client::{Client, Connections, broker, now_ms, queue_layouts, replica, survey};
+use client::{Client, Connections, now_ms, queue_layouts, replica, survey};
 use layout::LayoutState;
 use planner::observed::{GroupState, MQTT_SESSIONS};
 use planner::queue_lists::{OPEN_TRANSACTIONS, ObservedTopics};
@@ -13,14 +13,12 @@ use protocol::bodies::queue_layout::PauseQueues;
 
 use crate::Groups;
 use crate::drain::remaining::{Bounds, Reader, Snapshot, Topic};
-use crate::drain::{self, QueryError, broadcasts, mqtt, try_join_limited};
+use crate::drain::{self, QueryError, broadcasts, late_readers, mqtt, try_join_limited};
 
 /// How long a master keeps a pause without another request, as when the operator has stopped.
 const PAUSE_LEASE_MS: u64 = 4_000;
 /// A reader is nearly current if it has consumed all older messages. Clients commit every 5 seconds.
 const MAX_LAG_MS: i64 = 7_000;
-/// The lag of lite topics is only known as a number of messages.
-const MAX_LITE_LAG: u64 = 100;
 /// Connected MQTT sessions store their position once a minute.
 const MAX_MQTT_LAG_MS: i64 = 120_000;
 
@@ -233,26 +231,12 @@ impl Source {
         snapshot: &Snapshot,
         name: &str,
     ) -> Result<BTreeMap<String, Reader>, QueryError> {
-        let mut topic = snapshot.topics[name].clone();
-        let mut readers = snapshot.unread_by_reader(name, &topic);
-        if !readers.values().any(|reader| reader.is_connected) {
-            return Ok(readers);
+        if snapshot.unread_by_reader(name, &snapshot.topics[name]).values().any(|reader| reader.is_connected)
+        {
+            // A consumer with a filter passes other messages only when its pull returns.
+            self.pause_of(name).request(PauseStep::End).await?;
         }
-
-        // A consumer with a filter passes other messages only when its pull returns.
-        self.pause_of(name).request(PauseStep::End).await?;
-        let limit_ms = now_ms() - MAX_LAG_MS;
-        for (id, bounds) in topic.queues.iter_mut().filter(|(_, bounds)| bounds.min < bounds.max) {
-            let queue = broker::Queue { topic: name, id: *id };
-            bounds.max = bounds.max.min(broker::search_offset(&self.client, queue, limit_ms).await?);
-        }
-
-        let behind = snapshot.unread_by_reader(name, &topic);
-        readers.retain(|group, reader| {
-            let tolerance = if self.lite_groups(name).any(|lite| lite == group) { MAX_LITE_LAG } else { 0 };
-            !reader.is_connected || behind.get(group).is_some_and(|behind| behind.unread > tolerance)
-        });
-        Ok(readers)
+        late_readers::of_topic(&self.client, snapshot, name, MAX_LAG_MS).await
     }
 
     /// Returns the snapshot with only the closing queues, and with offsets that were read after their ends.
