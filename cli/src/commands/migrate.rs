@@ -1,12 +1,15 @@
 //! `gantry migrate`: replaces a running RocketMQ cluster, one reversible stage at a time (docs/deploy/migration.md).
 //!
-//! A stage is a loop: observe both clusters, decide, act. It keeps no state, so it can be killed and repeated.
+//! A stage is a loop: observe both clusters, decide, act. All its state is in the two clusters, so it can be killed and repeated.
 //!
 //! | File | Purpose |
 //! |---|---|
 //! | `snapshot.rs`, `observe.rs`, `consumers.rs` | the observed state of both clusters, and the queries that collect it |
 //! | `step.rs`, `runner.rs` | the steps that a stage can return, and the loop that executes them |
-//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `acl.rs`, `status.rs` | the decisions, without I/O; `cases.rs` has their tests |
+//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `moves.rs`, `finish.rs`, `status.rs` | the decisions of the stages, without I/O; `cases.rs` has their tests |
+//! | `ordered.rs`, `held.rs`, `queues.rs` | which topics count as ordered, how they are reported, and where their queues go |
+//! | `discovery.rs`, `acl.rs` | whether consumers reach the other cluster, and whether it admits the same users |
+//! | `record.rs` | what a stage stores for later ones |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
 //! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
 
@@ -17,11 +20,17 @@ mod check;
 mod consumers;
 mod copy;
 mod declare;
+mod discovery;
 mod drain;
+mod finish;
+mod held;
 mod join;
+mod moves;
 mod observe;
 mod ordered;
 mod proxies;
+mod queues;
+mod record;
 mod reopen;
 mod runner;
 mod snapshot;
@@ -58,16 +67,21 @@ pub struct Arguments {
     /// A profile for the old cluster, in the format of --profile; the other options are for the new cluster
     #[arg(long, value_name = "FILE", global = true)]
     from_profile: Option<PathBuf>,
-    /// Topics whose order matters, besides those that are detected. drain moves these and nothing else
+    /// Topics whose order matters, besides those that are detected. Later stages remember them. drain moves these and nothing
+    /// else
     #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
     ordered: Vec<String>,
-    /// Topics that look ordered but may move like any other
+    /// Topics whose order does not matter, although they look ordered or their consumers are unknown. Later stages
+    /// remember them
     #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
     unordered: Vec<String>,
-    /// Problems found by check, or consumer groups that join waits for, to ignore
+    /// Treats all topics whose order is unknown as unordered, instead of holding them back. Later stages remember them
+    #[arg(long, global = true)]
+    assume_unordered: bool,
+    /// Problems found by check, or consumer groups that do not read the other cluster's queues, to ignore
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     accept: Vec<String>,
-    /// Consumer groups or topics whose unread messages are not migrated, and are lost with the old brokers
+    /// Consumer groups, topics or missing broker groups whose unread messages are not migrated, and are lost with the old brokers
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     abandon: Vec<String>,
     /// How long clients need to act on a new route: 30 s to fetch it and 20 s to rebalance, by default
@@ -118,6 +132,9 @@ enum Stage {
         /// Makes the old brokers writable again; with --ordered, moves those topics back
         #[arg(long)]
         undo: bool,
+        /// With --ordered, ends when the producers must pause
+        #[arg(long)]
+        prepare: bool,
     },
     /// Confirms that the old brokers can be switched off, and lists what remains to be done
     #[command(after_help = "Examples:
@@ -131,14 +148,13 @@ enum Stage {
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (old, options) = (arguments.old_cluster()?, arguments.options()?);
-    let is_ordered = !options.ordered.is_empty();
+    let moves_from = options.moves_from;
     let new = arguments.target.routes_of_cluster();
-    if matches!(arguments.stage, Stage::Drain { undo: true }) && !is_ordered {
+    if matches!(arguments.stage, Stage::Drain { undo: true, .. }) && moves_from.is_none() {
         return reopen::reopen(&old, new).await;
     }
     let mut runner = Runner::new(Observer::new(old, new.await?), options, arguments.timeout);
-    runner.observer.inspects_proxies =
-        matches!(arguments.stage, Stage::Check | Stage::Join { undo: false, .. });
+    runner.observer.inspects_proxies = matches!(arguments.stage, Stage::Check);
     match &arguments.stage {
         Stage::Check => runner.run(&[Side::Old], check::decide).await,
         Stage::Status => runner.run(&[Side::Old, Side::New], status::decide).await,
@@ -157,13 +173,15 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
                 runner.run(&[], join::decide).await
             }
         }
-        Stage::Drain { undo } if is_ordered => {
-            let from = if *undo { Side::New } else { Side::Old };
-            runner.observer.only_topics = arguments.ordered.iter().cloned().collect();
-            runner.run(&[from], |snapshot, options| ordered::decide(snapshot, options, from)).await
-        }
-        Stage::Drain { .. } => runner.run(&[Side::Old], drain::decide).await,
-        Stage::Finish => runner.run(&[Side::Old], drain::decide_finish).await,
+        Stage::Drain { .. } => match moves_from {
+            Some(from) => {
+                runner
+                    .run(&[Side::Old, Side::New], |snapshot, options| moves::decide(snapshot, options, from))
+                    .await
+            }
+            None => runner.run(&[Side::Old], drain::decide).await,
+        },
+        Stage::Finish => runner.run(&[Side::Old, Side::New], finish::decide).await,
     }
 }
 
@@ -190,10 +208,25 @@ impl Arguments {
         if let Some(topic) = self.ordered.iter().find(|topic| self.unordered.contains(topic)) {
             anyhow::bail!("topic {topic} is given as --ordered and as --unordered; leave one out");
         }
+
+        let only_prepares = matches!(self.stage, Stage::Drain { prepare: true, .. });
+        let moves_from = match self.stage {
+            Stage::Drain { undo, .. } if !self.ordered.is_empty() => {
+                Some(if undo { Side::New } else { Side::Old })
+            }
+            _ => None,
+        };
+        if only_prepares && moves_from.is_none() {
+            anyhow::bail!("--prepare is given without --ordered; name the topics to move");
+        }
+
         let set = |names: &[String]| names.iter().cloned().collect();
         Ok(StageOptions {
             ordered: set(&self.ordered),
             unordered: set(&self.unordered),
+            assumes_unordered: self.assume_unordered,
+            moves_from,
+            only_prepares,
             accepted: set(&self.accept),
             abandoned: set(&self.abandon),
             route_time: self.route_time,

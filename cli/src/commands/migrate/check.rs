@@ -1,10 +1,11 @@
 //! The `check` stage: finds differences that clients would notice. `join` fails on the same problems. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use super::held::Held;
 use super::snapshot::{EXTERNAL, Group, Registration, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
-use super::{acl, drain, ordered, proxies, status};
+use super::{acl, drain, finish, moves, ordered, proxies, record, status};
 
 /// How a setting of the new cluster must relate to the old one's.
 #[derive(Clone, Copy)]
@@ -15,6 +16,22 @@ enum Rule {
     Keeps(&'static str),
 }
 
+/// A feature of topics that a migration does not carry over.
+#[derive(Clone, Copy)]
+struct Feature {
+    name: &'static str,
+    remedy: &'static str,
+}
+
+/// Why a topic cannot be copied.
+pub struct Unsupported {
+    pub what: String,
+    remedy: &'static str,
+}
+
+const REMOTING_PORT_REMEDY: &str = "deploy spec.proxy, and point these clients at its port 8080, which serves Java clients \
+    4.9.5 or newer. A LoadBalancer or NodePort Service exposes that port only with proxy.remoting.expose: true";
+const NAME_SERVERS: &str = "namesrvAddr";
 const CONFIG: &str = "spec.brokers.config";
 /// Broker settings to compare, each with its rule and the manifest field that sets it.
 const SETTINGS: [(&str, Rule, &str); 11] = [
@@ -38,18 +55,39 @@ const UNCOUNTED: [(&str, &str); 4] = [
     ("transRocksDBEnable", "open transactions"),
 ];
 /// Attributes of topics, each with the only value that Gantry supports and the feature that other values select.
-const ATTRIBUTES: [(&str, &str, &str); 3] = [
-    ("queue.type", "SimpleCQ", "another kind of consume queue"),
-    ("cleanup.policy", "DELETE", "compaction, used by RocketMQ Streams and Connect"),
-    ("reserve.time", "-1", "retention per topic, which is not migrated"),
+const ATTRIBUTES: [(&str, &str, Feature); 3] = [
+    (
+        "queue.type",
+        "SimpleCQ",
+        Feature { name: "a batch consume queue", remedy: "send the batches to an ordinary topic" },
+    ),
+    (
+        "cleanup.policy",
+        "DELETE",
+        Feature {
+            name: "compaction",
+            remedy: "use an ordinary topic whose retention is long enough, as RocketMQ Connect and Streams can",
+        },
+    ),
+    (
+        "reserve.time",
+        "-1",
+        Feature {
+            name: "retention per topic",
+            remedy: "create it on the new cluster with gantry topic create --retention, which needs an archive",
+        },
+    ),
 ];
-const STATIC_TOPIC: &str = "logical queues (a static topic, used by RocketMQ Streams)";
+const STATIC_TOPIC: Feature = Feature {
+    name: "a static topic",
+    remedy: "use an ordinary topic, on which RocketMQ Streams 1.1.1 also runs, or an ordered one, which keeps its queues",
+};
 /// Broker settings that enable a feature that Gantry lacks and that applications may depend on.
 const UNSUPPORTED: [(&str, &str); 2] =
-    [MULTI_DISPATCH, ("messageStorePlugIn", "store plugins such as tiered storage")];
+    [MULTI_DISPATCH, ("messageStorePlugIn", "store plugins such as tiered storage; use an archive")];
 const MULTI_DISPATCH: (&str, &str) = (
     "enableMultiDispatch",
-    "dispatch to light message queues other than lite topics, which rocketmq-mqtt needs",
+    "light message queues; use lite topics, and the MQTT gateway instead of rocketmq-mqtt",
 );
 /// Broker settings that enable a feature that Gantry lacks and that only administrators notice.
 const UNSUPPORTED_OPERATIONS: [(&str, &str); 2] = [
@@ -58,18 +96,35 @@ const UNSUPPORTED_OPERATIONS: [(&str, &str); 2] = [
 ];
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
-    let report = [status::groups(snapshot)]
-        .into_iter()
-        .chain(notes(snapshot, options).into_iter().map(|note| crate::output::joined([note])))
-        .collect::<Vec<_>>()
-        .join("\n");
-    match problems(snapshot, options).as_slice() {
-        [] => Step::Done(format!("{report}\nNothing stands in the way.\nNext: gantry migrate copy")),
-        problems => Step::Fail(format!(
-            "the new cluster cannot join yet\n{report}\n{}",
+    let notes: String =
+        notes(snapshot, options).iter().map(|note| crate::output::joined([note]) + "\n").collect();
+    let held = Held::find(snapshot, options, Side::Old).only_ordered();
+    let report = format!("{}\n{notes}{}", status::groups(snapshot), held.describe());
+
+    let problems = problems(snapshot, options);
+    if !problems.is_empty() {
+        return Step::Fail(format!(
+            "the new cluster cannot join yet\n{report}{}",
             crate::output::joined(problems)
-        )),
+        ));
     }
+    let verdict =
+        if held.is_empty() { "Nothing stands in the way." } else { "Nothing else stands in the way." };
+    Step::Done(format!("{report}{verdict}\nNext: gantry migrate copy"))
+}
+
+/// Describes a broker group or an old name server that the command does not see. Its checks would pass without them.
+pub fn describe_incomplete_view(snapshot: &Snapshot, options: &StageOptions) -> Option<String> {
+    let is_given = |address: &str| snapshot.name_servers.iter().any(|server| server.address == address);
+    let mut joined = snapshot.new.iter().flat_map(|group| group.setting(EXTERNAL).split(';')).map(str::trim);
+    let omitted = joined.find(|address| !address.is_empty() && !is_given(address));
+
+    let omitted = omitted.filter(|_| !options.accepted.contains(NAME_SERVERS)).map(|address| {
+        format!(
+            "the new brokers also register with {address}; give it in --from (or --accept {NAME_SERVERS})"
+        )
+    });
+    omitted.or_else(|| record::describe_missing_group(snapshot, options))
 }
 
 /// Returns a line for each problem that has not been accepted.
@@ -84,25 +139,23 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             );
         }
         found.extend(unsupported_settings(old, &UNSUPPORTED));
-        let listed = old.setting("namesrvAddr");
+        let listed = old.setting(NAME_SERVERS);
         if listed.split(';').filter(|address| !address.trim().is_empty()).count()
             > snapshot.name_servers.len()
         {
             found.insert(
-                "namesrvAddr",
+                NAME_SERVERS,
                 format!("{} registers with {listed}; give all of them in --from", old.name),
             );
         }
     }
-    for (topic, what) in unsupported_topics(snapshot) {
-        found.insert(
-            topic,
-            format!("topic {topic} has {what}, which Gantry does not support; it stays behind"),
-        );
+    for (topic, _) in ordered::topics(snapshot, options).into_iter().filter(|(_, reason)| reason.is_certain) {
+        let obstacle = moves::describe_foreign_queues(snapshot, topic)
+            .or_else(|| moves::describe_unused_queues(snapshot, Side::Old, topic));
+        found.extend(obstacle.map(|text| (topic, text)));
     }
-    if !snapshot.proxy_clients.remoting_groups.is_empty() {
-        let groups = abbreviate_list(&snapshot.proxy_clients.remoting_groups);
-        found.insert("remotingListenPort", format!("consumer groups {groups} use the remoting port of Apache's proxy (8080), which Gantry's proxy lacks; point them at the name servers"));
+    for (topic, Unsupported { what, remedy }) in unsupported_topics(snapshot) {
+        found.insert(topic, format!("topic {topic} has {what}, so it stays behind; {remedy}"));
     }
     if has_lite_topics(snapshot) {
         found.remove(MULTI_DISPATCH.0);
@@ -117,14 +170,21 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
 }
 
 /// Returns the old topics that cannot be copied, each with its unsupported feature.
-pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, String> {
+pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, Unsupported> {
+    let unsupported =
+        |setting: &str, Feature { name, remedy }| Unsupported { what: format!("{setting} ({name})"), remedy };
+
     let mut found = BTreeMap::new();
     for group in &snapshot.old {
-        found.extend(group.static_topics.iter().map(|topic| (topic.as_str(), STATIC_TOPIC.to_owned())));
+        for topic in &group.static_topics {
+            found.insert(topic.as_str(), unsupported("logical queues", STATIC_TOPIC));
+        }
         for (name, topic) in &group.topics {
-            for (key, supported, what) in ATTRIBUTES {
+            for (key, supported, feature) in ATTRIBUTES {
                 let other = topic.attributes.get(key).filter(|value| *value != supported);
-                found.extend(other.map(|value| (name.as_str(), format!("{key}={value} ({what})"))));
+                found.extend(
+                    other.map(|value| (name.as_str(), unsupported(&format!("{key}={value}"), feature))),
+                );
             }
         }
     }
@@ -170,16 +230,24 @@ fn conflicts(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             ));
         }
     }
-    for (topic, reason) in ordered::topics(snapshot, options) {
-        if reason.is_certain
-            && snapshot.accepts_writes(Side::Old, topic)
-            && snapshot.accepts_writes(Side::New, topic)
-        {
-            found.push(format!(
-                "topic {topic} is ordered ({}) and writable on both clusters; make it read-only on the new one, or pass --unordered {topic}",
-                reason.description
-            ));
-        }
+    found.extend(record::describe_missing_group(snapshot, options));
+    found.extend(ordered::describe_unknown_name(snapshot, options));
+
+    // After the join, the topics are in use on both sides, and only `drain --ordered` can separate them.
+    let shared = ordered::on_both_sides(snapshot, options).into_iter();
+    for (topic, reason) in
+        shared.filter(|(_, reason)| reason.is_certain || !snapshot.has_producers(Side::New))
+    {
+        let is = if reason.is_certain { "is" } else { "may be" };
+        let remedy = if snapshot.has_producers(Side::New) {
+            format!("move it with drain --ordered {topic}")
+        } else {
+            format!("run gantry topic create {topic} --permission Read on the new one")
+        };
+        found.push(format!(
+            "topic {topic} {is} ordered ({}) and writable on both clusters; {remedy}, or pass --unordered {topic}",
+            reason.description
+        ));
     }
     found
 }
@@ -229,37 +297,24 @@ fn notes(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
                 .to_owned(),
         );
     }
-    for (topic, reason) in ordered::topics(snapshot, options)
-        .iter()
-        .filter(|(topic, _)| snapshot.accepts_writes(Side::Old, topic))
-    {
-        notes.push(format!(
-            "topic {topic} counts as ordered: {}; it moves with drain --ordered",
-            reason.description
-        ));
-    }
     let mut features = UNSUPPORTED_OPERATIONS.to_vec();
     features.extend(has_lite_topics(snapshot).then_some(MULTI_DISPATCH));
     let unsupported = snapshot.old.iter().flat_map(|old| unsupported_settings(old, &features));
     notes.extend(BTreeMap::from_iter(unsupported).into_values());
     if snapshot.old.iter().any(|old| old.topics.contains_key(proxies::HEARTBEAT_TOPIC)) {
-        notes.push("Apache's proxy has run on this cluster; producers on its remoting port (8080) cannot be detected, and Gantry's proxy lacks that port; point them at the name servers".to_owned());
-    }
-    notes.extend(snapshot.proxy_clients.failures.iter().cloned());
-    let readers = snapshot.old.iter().flat_map(|at| {
-        at.offsets
-            .keys()
-            .filter_map(|key| Some(key.split_once('@')?.1))
-            .filter(|group| at.groups.contains_key(*group))
-    });
-    let offline: BTreeSet<_> =
-        readers.filter(|group| !snapshot.consumers.iter().any(|one| one.group == *group)).collect();
-    if !offline.is_empty() {
+        let groups = &snapshot.proxy_clients.remoting_groups;
+        let users = if groups.is_empty() {
+            "clients may use".to_owned()
+        } else {
+            format!("consumer groups {} use", abbreviate_list(groups))
+        };
         notes.push(format!(
-            "these consumer groups are not connected; if one consumes in order, name its topics with --ordered: {}",
-            abbreviate_list(offline)
+            "{users} the remoting port of Apache's proxy (8080), where producers cannot be detected; before you switch \
+             that proxy off, {REMOTING_PORT_REMEDY}"
         ));
     }
+    notes.extend(snapshot.proxy_clients.failures.iter().cloned());
+    notes.extend(finish::describe_untracked_groups(snapshot));
     notes.extend(snapshot.old.iter().filter_map(|group| drain::describe_backlog(snapshot, options, group)));
     notes.into_iter().map(|note| format!("note: {note}")).collect()
 }

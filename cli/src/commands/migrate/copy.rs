@@ -1,49 +1,60 @@
 //! The `copy` stage: creates what one side has and the other lacks, without overwriting anything. Later stages start
 //! with the same decision, so they pick up what was created since. No I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use layout::declared::{ORDERED, is_gantry_attribute};
+use layout::declared::{self, ORDERED, is_gantry_attribute};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::RETRY_PREFIX;
 
+use super::held::Held;
 use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions};
 use super::step::{Action, Change, Step, abbreviate_list};
-use super::{acl, check, join, ordered};
+use super::{acl, check, discovery, ordered, record};
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
-    copy_missing(snapshot, options, Side::Old).unwrap_or_else(|| {
-        let left = stranded(snapshot, options, Side::Old);
-        let but = if left.is_empty() {
-            String::new()
-        } else {
-            format!(", except {} (gantry migrate check says why)", abbreviate_list(left))
-        };
+    record_and_copy(snapshot, options).unwrap_or_else(|| {
+        let held = Held::find(snapshot, options, Side::Old);
+        let topics = if held.is_empty() { "all topics" } else { "all other topics" };
         Step::Done(format!(
-            "The new cluster has all topics and consumer groups{but}.\nNext: gantry migrate join"
+            "{}The new cluster has {topics} and all consumer groups.\nNext: gantry migrate join",
+            held.describe()
         ))
     })
 }
 
+/// Returns the next step of `copy`; `None` when it is complete.
+pub fn record_and_copy(snapshot: &Snapshot, options: &StageOptions) -> Option<Step> {
+    // An export need not have all topics.
+    let unknown_name = ordered::describe_unknown_name(snapshot, options).filter(|_| !snapshot.is_exported());
+    unknown_name
+        .or_else(|| record::describe_missing_group(snapshot, options))
+        .map(Step::Fail)
+        .or_else(|| record::update(snapshot, options))
+        .or_else(|| copy_missing(snapshot, options, Side::Old))
+}
+
 /// Returns the next step that gives the other side what `from` has; `None` when it has everything.
 pub fn copy_missing(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Option<Step> {
-    let (ordered, unsupported) = (ordered::topics(snapshot, options), check::unsupported_topics(snapshot));
+    let to = from.other();
+    let ordered = ordered::topics(snapshot, options);
+    let unsupported = check::unsupported_topics(snapshot);
     let mut topics = topics_of(snapshot.side(from));
     topics.retain(|name, _| !ordered.contains_key(name) && !unsupported.contains_key(name));
     // Only Gantry's brokers serve MQTT.
     topics.retain(|_, topic| from == Side::Old || !members::is_mqtt_topic(topic));
-    create(snapshot, from, &topics).or_else(|| open(snapshot, options, from.other(), &topics))
+
+    // Brokers reject offsets for topics and groups that do not exist yet.
+    on_all(snapshot, to, &|target| definitions(snapshot, from, &topics, target))
+        .or_else(|| on_all(snapshot, to, &|target| positions(snapshot, from, target, &|_| true)))
+        .or_else(|| open(snapshot, options, to, &topics))
 }
 
 /// Returns the topics that would have no writable queue if `from` became read-only.
-pub fn stranded<'a>(snapshot: &'a Snapshot, options: &StageOptions, from: Side) -> Vec<&'a str> {
+pub fn stranded(snapshot: &Snapshot, from: Side) -> Vec<&str> {
     let only_there =
         |topic: &&str| snapshot.accepts_writes(from, topic) && !snapshot.accepts_writes(from.other(), topic);
-    topics_of(snapshot.side(from))
-        .into_keys()
-        .filter(only_there)
-        .filter(|topic| !options.abandoned.contains(*topic))
-        .collect()
+    topics_of(snapshot.side(from)).into_keys().filter(only_there).collect()
 }
 
 /// Returns the topics of these groups; where they differ, a writable one with the most queues.
@@ -53,16 +64,18 @@ pub fn topics_of(groups: &[Group]) -> BTreeMap<&str, &TopicConfig> {
     all.into_iter().map(|topic| (topic.topic_name.as_str(), topic)).collect()
 }
 
-/// Returns the next step that creates all consumer groups, users and these topics on the other side.
-pub fn create(snapshot: &Snapshot, from: Side, topics: &BTreeMap<&str, &TopicConfig>) -> Option<Step> {
-    let to = from.other();
-    let on_all = |changes: &dyn Fn(&Group) -> Vec<Change>| {
-        let of_group = |group| changes(group).into_iter().map(move |change| change.on(to, group));
-        Step::apply(snapshot.side(to).iter().flat_map(of_group).collect())
-    };
-    // Brokers reject offsets for topics and groups that do not exist yet.
-    on_all(&|target| definitions(snapshot, from, topics, target))
-        .or_else(|| on_all(&|target| positions(snapshot, from, target)))
+/// Returns the step that makes these changes on each broker group of a side, if there are any.
+pub fn on_all(snapshot: &Snapshot, side: Side, changes: &dyn Fn(&Group) -> Vec<Change>) -> Option<Step> {
+    let of_group = |group| changes(group).into_iter().map(move |change| change.on(side, group));
+    Step::apply(snapshot.side(side).iter().flat_map(of_group).collect())
+}
+
+/// Returns a topic's settings for another cluster. Apache's brokers reject Gantry's attributes, and most of them refer
+/// to the broker groups of their own cluster.
+pub fn portable(topic: &TopicConfig) -> TopicConfig {
+    let mut copy = topic.clone();
+    copy.attributes.retain(|key, _| !is_gantry_attribute(key));
+    copy
 }
 
 fn definitions(
@@ -81,33 +94,53 @@ fn definitions(
         // Consumers must discover a queue before its first message. Retry topics are exempt: they are read from the
         // beginning.
         let waits = is_routed && !name.starts_with(RETRY_PREFIX);
-        let perm = if waits { topic.perm & !perm::WRITE } else { topic.perm };
-        // Apache's brokers reject these attributes, and all but one refer to the broker groups of their own cluster.
-        let mut attributes = topic.attributes.clone();
-        attributes.retain(|key, _| !is_gantry_attribute(key) || (key == ORDERED && from == Side::Old));
-        Change::Topic(TopicConfig { perm, attributes, ..(*topic).clone() })
+        let mut copy = portable(topic);
+        if waits {
+            copy.perm &= !perm::WRITE;
+        }
+        if from == Side::Old && declared::ordered(&topic.attributes) == Some(false) {
+            copy.attributes.insert(ORDERED.to_owned(), false.to_string());
+        }
+        Change::Topic(copy)
     });
+
+    let users = if from == Side::Old { acl::missing_users(snapshot, target) } else { Vec::new() };
+    topics.chain(missing_groups(snapshot, from, target, &|_| true)).chain(users).collect()
+}
+
+/// Returns the selected consumer groups that a broker group lacks.
+pub fn missing_groups(
+    snapshot: &Snapshot,
+    from: Side,
+    target: &Group,
+    selects: &dyn Fn(&str) -> bool,
+) -> Vec<Change> {
     let groups: BTreeMap<_, _> = snapshot.side(from).iter().rev().flat_map(|group| &group.groups).collect();
-    let groups =
-        groups.into_iter().filter(|(name, _)| !target.groups.contains_key(*name)).map(|(_, group)| {
+    let missing = groups.into_iter().filter(|(name, _)| selects(name) && !target.groups.contains_key(*name));
+    missing
+        .map(|(_, group)| {
             let mut group = Box::new(group.clone());
             group.attributes =
                 group.attributes.iter().map(|(key, value)| (format!("+{key}"), value.clone())).collect();
             Change::Group(group)
-        });
-    let users = if from == Side::Old { acl::missing_users(snapshot, target) } else { Vec::new() };
-    topics.chain(groups).chain(users).collect()
+        })
+        .collect()
 }
 
-/// Returns the missing offsets and request modes. Offset 0 makes an offline group start at the first message when it
-/// reconnects.
-fn positions(snapshot: &Snapshot, from: Side, target: &Group) -> Vec<Change> {
+/// Returns the missing offsets and request modes of the selected topics. Offset 0 makes an offline group start at the
+/// first message when it reconnects.
+pub fn positions(
+    snapshot: &Snapshot,
+    from: Side,
+    target: &Group,
+    selects: &dyn Fn(&str) -> bool,
+) -> Vec<Change> {
     let is_in_use = from == Side::New || snapshot.registration().1 == Registration::ReadWrite;
     let mut changes = Vec::new();
     let offsets: BTreeMap<_, _> = snapshot.side(from).iter().flat_map(|group| &group.offsets).collect();
     for key in offsets.into_keys() {
         let Some((topic, group)) = key.split_once('@') else { continue };
-        let Some(config) = target.topics.get(topic) else { continue };
+        let Some(config) = target.topics.get(topic).filter(|_| selects(topic)) else { continue };
         // On a queue that is in use, offset 0 would replay its history.
         if !target.groups.contains_key(group) || (is_in_use && !target.never_written.contains(topic)) {
             continue;
@@ -127,7 +160,7 @@ fn positions(snapshot: &Snapshot, from: Side, target: &Group) -> Vec<Change> {
             modes.map(|mode| ((&mode.topic, &mode.consumer_group), mode)).collect();
         target.modes.iter().for_each(|mode| _ = modes.remove(&(&mode.topic, &mode.consumer_group)));
         modes.retain(|(topic, group), _| {
-            target.topics.contains_key(*topic) && target.groups.contains_key(*group)
+            selects(topic) && target.topics.contains_key(*topic) && target.groups.contains_key(*group)
         });
         changes.extend(modes.into_values().cloned().map(Change::Mode));
     }
@@ -142,21 +175,22 @@ fn open(
     topics: &BTreeMap<&str, &TopicConfig>,
 ) -> Option<Step> {
     let is_wanted = |topic: &str| topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm));
+    // With messages, a topic is read-only because of an administrator or an earlier move. Only the user may undo that.
+    let is_released = |topic: &str| options.unordered.contains(topic) && !snapshot.accepts_writes(to, topic);
     let actions = set_writable(snapshot, to, true, |group, topic| {
-        group.never_written.contains(topic) && is_wanted(topic)
+        is_wanted(topic) && (group.never_written.contains(topic) || is_released(topic))
     });
-    let what = format!(
-        "consumers find the new queues of {}",
-        abbreviate_list(actions.iter().map(|action| action.change.subject().1))
-    );
+
+    let names = BTreeSet::from_iter(actions.iter().map(|action| action.change.subject().1.to_owned()));
     let step = Step::apply(actions)?;
     if to == Side::New && snapshot.registration().1 == Registration::Unregistered {
         return Some(step);
     }
-    Some(
-        join::missing_consumer(snapshot, options, to)
-            .map_or_else(|| Step::after(options.route_time, &what, step), Step::Wait),
-    )
+
+    let what = format!("consumers find the new queues of {}", abbreviate_list(&names));
+    let missing = discovery::missing_consumer(snapshot, options, to, &|topic| names.contains(topic))
+        .or_else(|| discovery::unknown_consumer(snapshot, options));
+    Some(missing.map_or_else(|| Step::after(options.route_time, &what, step), Step::Wait))
 }
 
 /// Returns the actions that make the selected topics of a side writable, or read-only.

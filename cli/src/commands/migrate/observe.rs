@@ -3,25 +3,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use admin::topics::Admin;
 use anyhow::Context;
 use client::broker::TIMEOUT;
 use client::routes::Routes;
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
-use members::backlog::{Scope, backlog, is_for_consumers};
+use members::backlog::{Scope, backlog, is_for_consumers, topics_in_transactions};
 use members::{is_mqtt_share, is_system_group, try_join_limited};
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
 use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
-use protocol::names::{RETRY_PREFIX, TRACE_TOPIC};
+use protocol::names::{HALF_TOPIC, RETRY_PREFIX, TRACE_TOPIC};
 
 use super::consumers::Consumers;
+use super::record::Record;
 use super::snapshot::{EXTERNAL, Group, NameServer, Side, Snapshot, StageOptions};
 use super::step::abbreviate_list;
 use super::{acl, proxies};
+
+/// The least lag that a move tolerates before the pause. Pull consumers may commit only every 10 seconds.
+const MIN_TOLERATED_LAG: Duration = Duration::from_secs(15);
 
 /// Connection details of the old cluster.
 pub struct OldCluster {
@@ -33,11 +38,9 @@ pub struct OldCluster {
 /// Polls both clusters.
 pub struct Observer {
     pub old: OldCluster,
-    new: Routes,
+    pub new: Routes,
     /// Exported metadata, used instead of querying the old cluster.
     pub exported: Option<Group>,
-    /// The topics whose backlog is counted; all if it is empty.
-    pub only_topics: BTreeSet<String>,
     /// Whether the next poll reads the heartbeats of Apache's proxies. There can be many, so they are read only once.
     pub inspects_proxies: bool,
     proxy_clients: proxies::ProxyClients,
@@ -75,7 +78,6 @@ impl Observer {
             old,
             new,
             exported: None,
-            only_topics: BTreeSet::new(),
             inspects_proxies: false,
             proxy_clients: proxies::ProxyClients::default(),
             seen: BTreeSet::new(),
@@ -90,6 +92,7 @@ impl Observer {
     /// Polls both clusters once, and counts the backlog of the sides in `counted`.
     pub async fn poll(&mut self, counted: &[Side], options: &StageOptions) -> anyhow::Result<Snapshot> {
         let mut snapshot = Snapshot { new: self.new_groups().await?, ..Snapshot::default() };
+        snapshot.record = Record::read(&self.new).await.context("read the record of earlier stages")?;
         if let Some(exported) = &self.exported {
             return Ok(Snapshot { old: vec![exported.clone()], ..snapshot });
         }
@@ -105,7 +108,7 @@ impl Observer {
         let names: BTreeSet<String> = snapshot.all().map(|group| group.name.clone()).collect();
         if let Some(missing) = self.seen.difference(&names).next() {
             anyhow::bail!(
-                "{missing} is no longer registered; bring it back, or repeat the command to continue without it"
+                "{missing} is no longer registered; bring it back, or repeat the command with --abandon {missing}"
             );
         }
         self.seen = names;
@@ -122,16 +125,13 @@ impl Observer {
             }
         }
         let at: Vec<_> = snapshot.all().zip(masters.iter().map(|(_, master)| master)).collect();
-        snapshot.consumers = self.consumers.poll(&at).await?;
-        let scope = Scope { topics: &self.only_topics, without: &options.abandoned };
-        for (index, group) in snapshot.old.iter_mut().chain(&mut snapshot.new).enumerate() {
-            if counted.contains(&masters[index].0) {
-                let mut others: Vec<Client> = masters.iter().map(|(_, master)| master.clone()).collect();
-                let counted_backlog = backlog(&others.remove(index), others, scope).await;
-                group.backlog =
-                    Some(counted_backlog.with_context(|| format!("count the backlog of {}", group.name))?);
-            }
-        }
+        // A move knows its topics, and a consumer that does not respond would prolong its pause.
+        let needs_order = options.moves_from.is_none() || options.assumes_unordered;
+        snapshot.consumers = self.consumers.poll(&at, needs_order).await?;
+        snapshot.departed = self.consumers.departed(&snapshot.consumers);
+
+        add_transactions(&mut snapshot, &masters, options).await?;
+        add_backlogs(&mut snapshot, &masters, counted, options).await?;
         Ok(snapshot)
     }
 
@@ -219,6 +219,65 @@ impl Observer {
         }
         Ok(())
     }
+}
+
+/// Reads the open transactions of the side that a move has closed. `masters` are in the order of [`Snapshot::all`].
+async fn add_transactions(
+    snapshot: &mut Snapshot,
+    masters: &[(Side, Client)],
+    options: &StageOptions,
+) -> anyhow::Result<()> {
+    let is_closed = |topic: &String| {
+        let mut copies = snapshot.all().filter_map(|group| group.topics.get(topic));
+        copies.all(|copy| !perm::is_writeable(copy.perm))
+    };
+    if options.abandoned.contains(HALF_TOPIC) || !options.ordered.iter().any(is_closed) {
+        return Ok(());
+    }
+
+    for (group, (side, master)) in snapshot.old.iter_mut().chain(&mut snapshot.new).zip(masters) {
+        if options.moves_from == Some(*side) {
+            group.topics_in_transactions = topics_in_transactions(master).await.with_context(|| {
+                format!(
+                    "find the open transactions of {} (--abandon {HALF_TOPIC} continues without them)",
+                    group.name
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Counts the backlog of the sides in `counted`; during a move, only that of its topics.
+async fn add_backlogs(
+    snapshot: &mut Snapshot,
+    masters: &[(Side, Client)],
+    counted: &[Side],
+    options: &StageOptions,
+) -> anyhow::Result<()> {
+    let topics = options.moves_from.map(|_| options.ordered.clone()).unwrap_or_default();
+    // The proxies' heartbeats are of no use after a few minutes.
+    let mut without = options.abandoned.clone();
+    without.insert(proxies::HEARTBEAT_TOPIC.to_owned());
+
+    for (index, group) in snapshot.old.iter_mut().chain(&mut snapshot.new).enumerate() {
+        let side = masters[index].0;
+        if !counted.contains(&side) {
+            continue;
+        }
+
+        // Consumers can catch up by a route time without prolonging the pause.
+        let max_lag = (options.moves_from == Some(side)).then(|| options.route_time.max(MIN_TOLERATED_LAG));
+        let mut others: Vec<Client> = masters.iter().map(|(_, master)| master.clone()).collect();
+        let master = others.remove(index);
+        let mut found = backlog(&master, others, Scope { topics: &topics, without: &without, max_lag })
+            .await
+            .with_context(|| format!("count the backlog of {}", group.name))?;
+
+        found.left_behind.retain(|unread| unread.topic != proxies::HEARTBEAT_TOPIC);
+        group.backlog = Some(found);
+    }
+    Ok(())
 }
 
 async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Result<Group> {

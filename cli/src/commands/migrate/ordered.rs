@@ -1,144 +1,180 @@
-//! Detects and moves ordered topics. Adding queues would route a key to another queue while its older messages are
-//! unread, so only one side is writable at a time. No I/O.
+//! Finds the topics whose order matters, or may. Adding or removing queues would route a key to another queue while its
+//! older messages are unread, so only `drain --ordered` changes where their producers send. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use client::topic_settings::list_state;
 use layout::declared::needs_list;
-use protocol::bodies::queue_layout::SetQueueLayout;
-use protocol::bodies::topic_config::perm;
-use protocol::names::RETRY_PREFIX;
+use protocol::names::{REPLY_SUFFIX, RETRY_PREFIX};
 
+use super::proxies::HEARTBEAT_TOPIC;
+use super::record::Order;
 use super::snapshot::{Side, Snapshot, StageOptions};
-use super::step::{Action, Change, Step, abbreviate_list};
-use super::{copy, drain, join};
-
-/// Producers count as paused after this long without a message. Late messages are still drained afterwards.
-const PAUSED_AFTER: Duration = Duration::from_secs(5);
+use super::{copy, queues};
 
 /// Why a topic counts as ordered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reason {
+    /// False if nothing shows whether the order matters.
     pub is_certain: bool,
     pub description: String,
 }
 
-/// Returns the ordered topics. Most can be detected only from their consumers; if unsure, a topic counts as ordered.
-pub fn topics<'a>(snapshot: &'a Snapshot, options: &'a StageOptions) -> BTreeMap<&'a str, Reason> {
-    let mut found: Vec<(&str, bool, String)> = Vec::new();
-    let responded: BTreeSet<_> =
-        snapshot.consumers.iter().filter(|one| one.report.is_some()).map(|one| &one.group).collect();
-    for consumer in &snapshot.consumers {
-        let group = &consumer.group;
-        let is_declared =
-            snapshot.all().any(|at| at.groups.get(group).is_some_and(|group| group.consume_message_orderly));
-        let (is_certain, description) =
-            if is_declared || consumer.report.as_ref().is_some_and(|report| report.is_orderly()) {
-                (true, format!("consumer group {group} consumes it in order"))
-            } else if !responded.contains(group) {
-                (false, format!("consumer group {group} does not say whether it consumes in order"))
-            } else {
-                continue;
-            };
-        found.extend(consumer.topics.iter().map(|topic| (topic.as_str(), is_certain, description.clone())));
+impl Reason {
+    fn certain(description: impl Into<String>) -> Reason {
+        Reason { is_certain: true, description: description.into() }
     }
-    let all = || snapshot.all().flat_map(|group| &group.topics);
-    let certain =
-        |description: &'static str| move |topic: &'a String| (topic.as_str(), true, description.to_owned());
-    found.extend(
-        all()
-            .filter(|(_, topic)| needs_list(&topic.attributes, topic.order))
-            .map(|(name, _)| name)
-            .map(certain("its settings say so")),
-    );
-    found.retain(|(topic, ..)| !topic.starts_with(RETRY_PREFIX) && !options.unordered.contains(*topic));
-    // `--unordered` cannot override these: a read-only Java broker rejects sends to a topic with `order=true`, and
-    // producers ignore permissions when there is an order configuration.
-    found.extend(
-        all().filter(|(_, topic)| topic.order).map(|(name, _)| name).map(certain("it has order=true")),
-    );
-    found.extend(pinned(snapshot).map(certain("the name servers have an order configuration for it")));
-    found.extend(options.ordered.iter().map(certain("--ordered names it")));
-    found.sort();
+
+    fn unknown(description: impl Into<String>) -> Reason {
+        Reason { is_certain: false, description: description.into() }
+    }
+}
+
+/// Returns the topics that count as ordered. One of unknown order does, until the user decides.
+pub fn topics<'a>(snapshot: &'a Snapshot, options: &StageOptions) -> BTreeMap<&'a str, Reason> {
+    let survey = Survey::new(snapshot, options);
+    let names: BTreeSet<&String> = snapshot.all().flat_map(|group| group.topics.keys()).collect();
+    names.into_iter().filter_map(|name| Some((name.as_str(), survey.reason(name)?))).collect()
+}
+
+/// Returns the topics that count as ordered and that producers send to on both clusters.
+pub fn on_both_sides<'a>(snapshot: &'a Snapshot, options: &StageOptions) -> BTreeMap<&'a str, Reason> {
+    let mut found = topics(snapshot, options);
+    found.retain(|topic, _| {
+        snapshot.accepts_writes(Side::Old, topic) && snapshot.accepts_writes(Side::New, topic)
+    });
     found
-        .into_iter()
-        .map(|(topic, is_certain, description)| (topic, Reason { is_certain, description }))
-        .collect()
 }
 
-/// Returns the topics whose brokers an order configuration lists.
-fn pinned(snapshot: &Snapshot) -> impl Iterator<Item = &String> {
-    let routes = snapshot.name_servers.iter().flat_map(|server| &server.routes);
+/// Returns the order configuration that ties a topic to its brokers, if a name server has one.
+pub fn order_configuration<'a>(snapshot: &'a Snapshot, topic: &str) -> Option<&'a str> {
+    let routes = snapshot.name_servers.iter().filter_map(|server| server.routes.get(topic));
     routes
-        .filter(|(_, route)| route.queue_layout_revision.is_none())
-        .filter(|(_, route)| route.order_topic_conf.as_ref().is_some_and(|conf| !conf.is_empty()))
-        .map(|(topic, _)| topic)
+        .filter(|route| route.queue_layout_revision.is_none())
+        .find_map(|route| route.order_topic_conf.as_deref().filter(|conf| !conf.is_empty()))
 }
 
-/// Returns the actions that remove the fixed queue lists which would keep producers on `side`. Apache's name servers serve
-/// none.
-fn remove_lists(snapshot: &Snapshot, options: &StageOptions, side: Side) -> Vec<Action> {
-    let is_served = |topic: &&String| {
-        let mut routes = snapshot.name_servers.iter().filter_map(|server| server.routes.get(*topic));
-        routes.any(|route| route.queue_layout_revision.is_some())
-    };
+/// Describes a name in `--ordered` that is no topic. The topic that was meant would move without its order.
+pub fn describe_unknown_name(snapshot: &Snapshot, options: &StageOptions) -> Option<String> {
+    let topic = options.ordered.iter().find(|topic| !snapshot.has_topic(topic))?;
+    Some(format!("neither cluster has topic {topic}; check --ordered"))
+}
 
-    let mut actions = Vec::new();
-    for topic in options.ordered.iter().filter(is_served) {
-        for group in snapshot.side(side) {
-            let Some(state) = group.topics.get(topic).and_then(list_state) else { continue };
-            let request = SetQueueLayout {
-                topic: topic.clone(),
-                expected: state.attributes(),
-                ..SetQueueLayout::default()
-            };
-            actions.push(Change::RemoveList(request).on(side, group));
+/// The consumers of all topics.
+struct Survey<'a> {
+    snapshot: &'a Snapshot,
+    options: &'a StageOptions,
+    readers: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    /// By consumer group, the indexes of its members in the snapshot.
+    members: BTreeMap<&'a str, Vec<usize>>,
+    mqtt_topics: BTreeSet<&'a str>,
+}
+
+impl<'a> Survey<'a> {
+    fn new(snapshot: &'a Snapshot, options: &'a StageOptions) -> Survey<'a> {
+        let mut members: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (index, consumer) in snapshot.consumers.iter().enumerate() {
+            members.entry(&consumer.group).or_default().push(index);
+        }
+
+        let mut mqtt_topics = copy::topics_of(&snapshot.new);
+        mqtt_topics.retain(|_, topic| members::is_mqtt_topic(topic));
+        Survey {
+            snapshot,
+            options,
+            readers: snapshot.readers(),
+            members,
+            mqtt_topics: mqtt_topics.into_keys().collect(),
         }
     }
-    actions
-}
 
-/// Moves the topics of `--ordered` away from one side. Backlogs must be counted for these topics only.
-pub fn decide(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Step {
-    let (to, moves) = (from.other(), |topic: &str| options.ordered.contains(topic));
-    let mut topics = copy::topics_of(snapshot.side(from));
-    topics.retain(|name, _| moves(name));
-    if let Some(topic) = options.ordered.iter().find(|topic| !topics.contains_key(topic.as_str())) {
-        return Step::Fail(format!("the {} brokers have no topic {topic}; check --ordered", from.as_str()));
+    fn reason(&self, topic: &str) -> Option<Reason> {
+        let Survey { snapshot, options, .. } = self;
+        let copies = || snapshot.all().filter_map(|group| group.topics.get(topic));
+
+        // `--unordered` cannot override these: a read-only Java broker rejects sends to a topic with `order=true`, and
+        // producers ignore permissions when there is an order configuration.
+        if order_configuration(snapshot, topic).is_some() {
+            return Some(Reason::certain("the name servers have an order configuration for it"));
+        }
+        if copies().any(|copy| copy.order) {
+            return Some(Reason::certain("it has order=true"));
+        }
+
+        if options.ordered.contains(topic) {
+            return Some(Reason::certain("--ordered names it"));
+        }
+        let stored = snapshot.record.order(topic);
+        if options.unordered.contains(topic)
+            || stored == Some(Order::Unordered)
+            || topic.starts_with(RETRY_PREFIX)
+        {
+            return None;
+        }
+        if copies().any(|copy| needs_list(&copy.attributes, copy.order)) {
+            return Some(Reason::certain("its settings say so"));
+        }
+
+        let readers = self.readers.get(topic).into_iter().flatten();
+        match readers.filter_map(|group| self.reason_of_group(topic, group)).max() {
+            Some(reason) if reason.is_certain => Some(reason),
+            _ if stored == Some(Order::Ordered) => {
+                Some(Reason::certain("an earlier stage has recorded that"))
+            }
+            _ if stored.is_some() || !self.needs_decision(topic) => None,
+            doubt => doubt.or_else(|| self.doubt_of_topic(topic)),
+        }
     }
-    if let Some(topic) = pinned(snapshot).find(|topic| moves(topic)) {
-        return Step::Fail(format!(
-            "an order configuration ties topic {topic} to its brokers; pause its producers, then run mqadmin updateOrderConf \
-             -m delete -t {topic}"
-        ));
+
+    /// Returns whether the user must decide for a topic of unknown order. Exported definitions show no consumers, so that
+    /// is left to `join`.
+    fn needs_decision(&self, topic: &str) -> bool {
+        let Survey { snapshot, options, .. } = self;
+        let has_producers =
+            snapshot.accepts_writes(Side::Old, topic) || snapshot.accepts_writes(Side::New, topic);
+        let is_internal =
+            topic == HEARTBEAT_TOPIC || topic.ends_with(REPLY_SUFFIX) || self.mqtt_topics.contains(topic);
+        has_producers && !is_internal && !options.assumes_unordered && !snapshot.is_exported()
     }
-    if let Some(step) = join::require_writable(snapshot, to).or_else(|| copy::create(snapshot, from, &topics))
-    {
-        return step;
+
+    fn reason_of_group(&self, topic: &str, group: &str) -> Option<Reason> {
+        let Survey { snapshot, options, .. } = self;
+        let indexes = self.members.get(group).into_iter().flatten();
+        let members = Vec::from_iter(indexes.map(|index| &snapshot.consumers[*index]));
+
+        let is_declared =
+            snapshot.all().any(|at| at.groups.get(group).is_some_and(|group| group.consume_message_orderly));
+        if is_declared || members.iter().any(|member| member.is_orderly() == Some(true)) {
+            let is_reading = members.is_empty() || members.iter().any(|member| member.topics.contains(topic));
+            return Some(if is_reading {
+                Reason::certain(format!("consumer group {group} consumes it in order"))
+            } else {
+                Reason::unknown(format!("consumer group {group} consumes in order, and has offsets on it"))
+            });
+        }
+
+        let doubt = if members.iter().any(|member| member.pulls) {
+            "pulls, and only the application knows whether it needs the order"
+        } else if snapshot.record.is_concurrent(group)
+            || members.iter().any(|member| member.is_orderly().is_some())
+        {
+            return None;
+        } else if members.is_empty() {
+            "is not connected"
+        } else {
+            "does not say whether it consumes in order"
+        };
+        (!options.abandoned.contains(group))
+            .then(|| Reason::unknown(format!("consumer group {group} {doubt}")))
     }
-    if let Some(close) = Step::apply(copy::set_writable(snapshot, from, false, |_, topic| moves(topic))) {
-        let time = PAUSED_AFTER.min(options.route_time);
-        return Step::after_quiet(
-            snapshot.side(from),
-            time,
-            "the producers of these topics are paused",
-            close,
-        );
+
+    fn doubt_of_topic(&self, topic: &str) -> Option<Reason> {
+        if !self.readers.contains_key(topic) {
+            return Some(Reason::unknown("no consumer group is known to read it"));
+        }
+
+        // A single consumer thread gets these in order without an orderly listener.
+        let side = if self.snapshot.accepts_writes(Side::Old, topic) { Side::Old } else { Side::New };
+        let has_one_queue = queues::total(&queues::in_use(self.snapshot.side(side), topic)) == 1;
+        has_one_queue.then(|| Reason::unknown("it has one queue, which keeps all its messages in order"))
     }
-    if let Some(remove) = Step::apply(remove_lists(snapshot, options, from)) {
-        return remove;
-    }
-    if let Some(open) = Step::apply(copy::set_writable(snapshot, to, true, |_, topic| moves(topic))) {
-        let open = join::missing_consumer(snapshot, options, to).map_or(open, Step::Wait);
-        return drain::when_drained(snapshot, options, from, moves, open);
-    }
-    let done = format!(
-        "The {} brokers now accept the messages of {}. Resume the producers.",
-        to.as_str(),
-        abbreviate_list(&options.ordered)
-    );
-    // A producer that fetched the route while only some groups were writable would choose other queues later.
-    let done = Step::after(options.route_time, "producers fetch the complete route", Step::Done(done));
-    snapshot.missing_route(to, perm::WRITE).map_or(done, Step::Wait)
 }

@@ -35,7 +35,7 @@ pub async fn inspect(connections: &Connections, groups: &[Group]) -> ProxyClient
         match async { remoting_groups(&connections.to(&group.master).await?).await }.await {
             Ok(found) => clients.remoting_groups.extend(found),
             Err(error) => clients.failures.push(format!(
-                "cannot read {HEARTBEAT_TOPIC} on {}: {error}; check yourself that no consumer uses the remoting port of Apache's proxy (8080)",
+                "cannot read {HEARTBEAT_TOPIC} on {}: {error}; check yourself which consumers use the remoting port of Apache's proxy (8080)",
                 group.name
             )),
         }

@@ -70,6 +70,8 @@ pub async fn reopen(
         }
     );
     Ok(output::lines(
-        "The old brokers are writable again.\nTo undo the whole migration: gantry migrate join --undo",
+        "The old brokers above are writable again. If one is down, repeat the command when it is back.\n\
+         To undo the whole migration, move each ordered topic back with gantry migrate drain --undo --ordered TOPIC.\n\
+         Then: gantry migrate join --undo",
     )?)
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use anyhow::Context;
 use client::broker::{self, Queue};
 use client::{RequestError, queue_layouts, users};
 use manifest::units::format_duration;
@@ -51,13 +52,20 @@ impl Runner {
                 |snapshot| decide(&snapshot, &self.options),
             );
             let step = stopwatch.on_step(step, began, Instant::now());
-            let pause = if matches!(step, Step::Apply(_)) { MIN_POLL_INTERVAL } else { pause };
+            let pause =
+                if matches!(step, Step::Apply(_) | Step::Remember(_)) { MIN_POLL_INTERVAL } else { pause };
             let line = match step {
                 Step::Done(text) => return self.finish(&text).await,
                 Step::Fail(why) => return Err(crate::exit::Failure::with_status(1, why)),
                 Step::Wait(why) => output::joined([format!("waiting: {why}")]),
                 Step::After(condition, _) => {
-                    format!("waiting {} while {}", format_duration(condition.time), condition.what)
+                    let waiting =
+                        format!("waiting {} while {}", format_duration(condition.time), condition.what);
+                    output::joined(condition.request.into_iter().chain([waiting]))
+                }
+                Step::Remember(changes) => {
+                    changes.write(&self.observer.new).await.context("store the record for later stages")?;
+                    last_line.clone()
                 }
                 Step::Apply(actions) => self.apply(&actions).await?,
                 Step::SetRegistration(registration) => {
@@ -113,20 +121,26 @@ impl Runner {
             let (kind, name) = action.change.subject();
             match self.send(action).await {
                 Ok(()) => _ = done.entry((action.side.as_str(), kind)).or_default().insert(name),
-                Err(RequestError::Call(error)) => return Ok(format!("waiting: set {kind} {name}: {error}")),
-                Err(error) => anyhow::bail!("set {kind} {name}: {error}"),
+                Err(RequestError::Call(error)) => return Ok(format!("waiting: {kind} {name}: {error}")),
+                // The operator also writes queue lists, and may have been first.
+                Err(error) if matches!(action.change, Change::List(_)) => {
+                    return Ok(format!("waiting: {kind} {name}: {error}"));
+                }
+                Err(error) => anyhow::bail!("{kind} {name}: {error}"),
             }
         }
         let lines = done
             .iter()
-            .map(|((side, kind), names)| format!("{side} brokers: set {kind} {}", abbreviate_list(names)));
+            .map(|((side, kind), names)| format!("{side} brokers: {kind} {}", abbreviate_list(names)));
         Ok(output::joined(lines))
     }
 
     async fn send(&self, action: &Action) -> Result<(), RequestError> {
         let client = &self.observer.connections(action.side).to(&action.address).await?;
         match &action.change {
-            Change::Topic(topic) => broker::create_topic(client, topic).await,
+            Change::Topic(topic) | Change::Queues(topic) | Change::Permission(topic) => {
+                broker::create_topic(client, topic).await
+            }
             Change::Group(group) => broker::create_group(client, group).await,
             Change::Mode(mode) => broker::set_request_mode(client, mode).await,
             Change::Offset { group, topic, queue } => {
@@ -135,7 +149,7 @@ impl Runner {
             Change::User(user) => users::create_user(client, user, broker::TIMEOUT).await,
             // Unlike an added entry, a replaced ACL may name topics that cannot exist, as Java brokers allow.
             Change::Acl(acl) => users::set_acl(client, acl, broker::TIMEOUT).await,
-            Change::RemoveList(request) => queue_layouts::set(client, request).await,
+            Change::List(request) => queue_layouts::set(client, request).await,
             Change::MakeReadOnly => broker::set_config(client, PERMISSION, "4").await,
         }
     }

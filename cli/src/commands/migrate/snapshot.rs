@@ -7,17 +7,24 @@ use client::topic_settings::list_state;
 use members::backlog::Backlog;
 use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
+use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::route::{BrokerData, MASTER_ID, TopicRouteData};
 use protocol::bodies::running_info::ConsumerRunningInfo;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::listeners::ListenerAddresses;
 
+use super::record::Record;
+
 /// A broker's settings by key.
 pub type Settings = BTreeMap<String, String>;
 
 pub const PERMISSION: &str = "brokerPermission";
 pub const EXTERNAL: &str = "externalNamesrvAddr";
+
+/// A property in the running info of Java's lite pull consumer, and of no other.
+const LITE_PULL_PROPERTY: &str = "pullThreadNums";
+const ORDERLY_PROPERTY: &str = "PROP_CONSUMEORDERLY";
 
 /// One of the two clusters: the old one is the source of the migration, the new one its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,9 +46,15 @@ pub enum Registration {
 pub struct StageOptions {
     pub ordered: BTreeSet<String>,
     pub unordered: BTreeSet<String>,
+    /// Whether topics of unknown order count as unordered.
+    pub assumes_unordered: bool,
+    /// The side from which `drain --ordered` moves its topics, if that is the stage.
+    pub moves_from: Option<Side>,
+    /// Whether a move ends before producers must pause.
+    pub only_prepares: bool,
     /// Problems and consumer groups that `--accept` ignores.
     pub accepted: BTreeSet<String>,
-    /// Consumer groups and topics whose unread messages are left behind.
+    /// Consumer groups, topics and missing broker groups whose unread messages are left behind.
     pub abandoned: BTreeSet<String>,
     /// Time that clients need to fetch a new route and rebalance.
     pub route_time: Duration,
@@ -55,6 +68,9 @@ pub struct Snapshot {
     /// The old cluster's name servers.
     pub name_servers: Vec<NameServer>,
     pub consumers: Vec<Consumer>,
+    /// The last state of broadcasting consumers whose group has disconnected during this command.
+    pub departed: Vec<Consumer>,
+    pub record: Record,
     /// Only read for the stages that need it.
     pub proxy_clients: super::proxies::ProxyClients,
 }
@@ -80,6 +96,8 @@ pub struct Group {
     pub acls: Vec<AclInfo>,
     /// Only counted for stages that need it.
     pub backlog: Option<Backlog>,
+    /// The topics that may have an open transaction. Only read while a move waits for that.
+    pub topics_in_transactions: BTreeSet<String>,
 }
 
 /// The brokers and routes that a name server returns to clients.
@@ -95,11 +113,14 @@ pub struct NameServer {
 pub struct Consumer {
     pub group: String,
     pub id: String,
+    /// Its group's subscriptions. Without any: the topics that it reports, and those on which its group has offsets.
     pub topics: BTreeSet<String>,
     pub broadcasts: bool,
+    /// Whether the application pulls, instead of registering a listener.
+    pub pulls: bool,
     /// The broker groups whose masters it is connected to.
     pub connected_to: BTreeSet<String>,
-    /// Its running info, if it responded. In clustering mode, one member's response is used for the whole group.
+    /// Its running info, if it responded. For listeners in clustering mode, one member's response is used for all.
     pub report: Option<ConsumerRunningInfo>,
 }
 
@@ -136,15 +157,52 @@ impl Snapshot {
         (all().min().unwrap_or(Registration::Unregistered), all().max().unwrap_or(Registration::Unregistered))
     }
 
-    /// Returns whether a topic's own permission makes it writable on any group of a side.
-    pub fn accepts_writes(&self, side: Side, topic: &str) -> bool {
-        self.side(side)
-            .iter()
-            .any(|group| group.topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm)))
+    /// Returns whether the old side is a file of exported definitions.
+    pub fn is_exported(&self) -> bool {
+        self.name_servers.is_empty()
     }
 
-    /// Describes a route to a side that lacks some of the `wanted` permissions although the topic has them.
-    pub fn missing_route(&self, side: Side, wanted: i32) -> Option<String> {
+    pub fn has_topic(&self, topic: &str) -> bool {
+        self.all().any(|group| group.topics.contains_key(topic))
+    }
+
+    /// Returns whether the old name servers route producers to any broker of a side.
+    pub fn has_producers(&self, side: Side) -> bool {
+        match side {
+            Side::Old => self.old.iter().any(Group::is_writable),
+            Side::New => self.registration().1 == Registration::ReadWrite,
+        }
+    }
+
+    /// Returns whether a topic's own settings give it a writable queue on any group of a side.
+    pub fn accepts_writes(&self, side: Side, topic: &str) -> bool {
+        let mut copies = self.side(side).iter().filter_map(|group| group.topics.get(topic));
+        copies.any(|copy| perm::is_writeable(copy.perm) && copy.write_queue_nums > 0)
+    }
+
+    /// Returns the connected members of a consumer group.
+    pub fn members(&self, group: &str) -> impl Iterator<Item = &Consumer> {
+        self.consumers.iter().filter(move |consumer| consumer.group == group)
+    }
+
+    /// Returns, by topic, the consumer groups that read it or have offsets on it.
+    pub fn readers(&self) -> BTreeMap<&str, BTreeSet<&str>> {
+        let keys = self.all().flat_map(|at| at.offsets.keys()).filter_map(|key| key.split_once('@'));
+        let with_offsets = keys.filter(|(_, group)| self.all().any(|at| at.groups.contains_key(*group)));
+        let connected = self
+            .consumers
+            .iter()
+            .flat_map(|one| one.topics.iter().map(|topic| (topic.as_str(), one.group.as_str())));
+
+        let mut readers: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for (topic, group) in with_offsets.chain(connected) {
+            readers.entry(topic).or_default().insert(group);
+        }
+        readers
+    }
+
+    /// Describes a route to a side that lacks some of the `wanted` permissions although a selected topic has them.
+    pub fn missing_route(&self, side: Side, wanted: i32, selects: &dyn Fn(&str) -> bool) -> Option<String> {
         self.pairs(side).find_map(|(server, group)| {
             let is_known = server
                 .groups
@@ -154,7 +212,8 @@ impl Snapshot {
                 return Some(format!("{} is not registered with name server {}", group.name, server.address));
             }
             let lacks = |topic: &&TopicConfig| {
-                routed_permission(topic) & wanted & !server.permission(group, &topic.topic_name) != 0
+                selects(&topic.topic_name)
+                    && routed_permission(topic) & wanted & !server.permission(group, &topic.topic_name) != 0
             };
             let topic = &group.topics.values().find(lacks)?.topic_name;
             Some(format!("name server {} does not route topic {topic} to {} yet", server.address, group.name))
@@ -187,6 +246,11 @@ impl Group {
         self.members.get(&self.master).map_or("", |settings| setting(settings, key))
     }
 
+    /// Returns whether the master's `brokerPermission` allows writes.
+    pub fn is_writable(&self) -> bool {
+        self.members.get(&self.master).is_some_and(is_writable)
+    }
+
     /// Returns the address that a new master gives to the old name servers.
     pub fn external_address(&self) -> Option<String> {
         external_address(&self.master, self.members.get(&self.master)?)
@@ -208,6 +272,27 @@ impl NameServer {
 }
 
 impl Consumer {
+    /// Returns whether it consumes each queue in order; `None` if it does not say.
+    pub fn is_orderly(&self) -> Option<bool> {
+        let report =
+            self.report.as_ref().filter(|report| report.properties.contains_key(ORDERLY_PROPERTY))?;
+        Some(report.is_orderly()).filter(|is_orderly| *is_orderly || !self.pulls)
+    }
+
+    /// Returns whether it may keep its queues when the route changes. Of the consumers that pull, only a lite pull consumer
+    /// with a subscription is known to rebalance.
+    pub fn may_assign_queues(&self) -> bool {
+        let rebalances = |report: &ConsumerRunningInfo| {
+            report.properties.contains_key(LITE_PULL_PROPERTY) && !report.subscription_set.is_empty()
+        };
+        self.pulls && !self.report.as_ref().is_some_and(rebalances)
+    }
+
+    /// Returns whether its running info lists a queue.
+    pub fn reports(&self, queue: &MessageQueue) -> bool {
+        self.report.as_ref().is_some_and(|report| report.mq_table.contains_key(queue))
+    }
+
     /// Returns its own offsets on a broker group by topic and queue; `None` if it does not report any.
     pub fn offsets(&self, group: &str) -> Option<BTreeMap<(String, i32), i64>> {
         let table = &self.report.as_ref().filter(|report| !report.mq_table.is_empty())?.mq_table;

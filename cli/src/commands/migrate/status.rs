@@ -1,14 +1,18 @@
 //! The `status` stage: derives the migration's progress from the state of both clusters. No I/O.
 
+use super::held::Held;
 use super::snapshot::{Registration, Side, Snapshot, StageOptions, is_writable};
 use super::step::Step;
-use super::{copy, drain, ordered};
+use super::{copy, drain, finish, ordered, record};
+use crate::output;
 use crate::table::table;
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
-    let (stage, next) = stage(snapshot, options);
-    let mut lines = vec![format!("Stage: {stage}"), groups(snapshot)];
-    for topic in ordered::topics(snapshot, options).keys() {
+    let held = Held::find(snapshot, options, Side::Old).only_ordered();
+    let (stage, next) = stage(snapshot, options, &held);
+
+    let mut lines = Vec::from_iter(record::describe_missing_group(snapshot, options));
+    for (topic, _) in ordered::topics(snapshot, options).iter().filter(|(_, reason)| reason.is_certain) {
         let place =
             match (snapshot.accepts_writes(Side::Old, topic), snapshot.accepts_writes(Side::New, topic)) {
                 (true, true) => "both clusters",
@@ -18,25 +22,32 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
             };
         lines.push(format!("ordered topic {topic} is writable on {place}"));
     }
-    lines.extend(snapshot.old.iter().filter_map(|group| drain::describe_backlog(snapshot, options, group)));
-    lines.push(format!("Next: gantry migrate {next}"));
-    Step::Done(lines.join("\n"))
+    lines.extend(snapshot.all().filter_map(|group| drain::describe_backlog(snapshot, options, group)));
+
+    let details: String = lines.iter().map(|line| output::joined([line]) + "\n").collect();
+    Step::Done(format!(
+        "Stage: {stage}\n{}\n{details}{}Next: gantry migrate {next}",
+        groups(snapshot),
+        held.describe()
+    ))
 }
 
 /// Returns the stage that has been reached, and the next command.
-fn stage(snapshot: &Snapshot, options: &StageOptions) -> (&'static str, &'static str) {
+fn stage(snapshot: &Snapshot, options: &StageOptions, held: &Held) -> (&'static str, String) {
     let accepts_writes = snapshot.old.iter().flat_map(|group| group.members.values()).all(is_writable);
     match snapshot.registration() {
         (_, Registration::Unregistered) if copy::copy_missing(snapshot, options, Side::Old).is_some() => {
-            ("not started", "copy")
+            ("not started", "copy".to_owned())
         }
-        (_, Registration::Unregistered) => ("copied", "join"),
+        (_, Registration::Unregistered) => ("copied", "join".to_owned()),
         (Registration::Unregistered | Registration::ReadOnly, _) => {
-            ("joined read-only", "join, or join --undo")
+            ("joined read-only", "join, or join --undo".to_owned())
         }
-        _ if accepts_writes => ("joined", "drain"),
-        _ if matches!(drain::decide_finish(snapshot, options), Step::Fail(_)) => ("draining", "drain"),
-        _ => ("drained", "finish"),
+        _ if accepts_writes => ("joined", held.next_stage("drain")),
+        _ if matches!(finish::decide(snapshot, options), Step::Fail(_)) => {
+            ("draining", held.next_stage("drain"))
+        }
+        _ => ("drained", "finish".to_owned()),
     }
 }
 
@@ -51,9 +62,7 @@ pub fn groups(snapshot: &Snapshot) -> String {
             };
             let routes = match registration {
                 Registration::Unregistered => "none",
-                Registration::ReadWrite if group.members.get(&group.master).is_some_and(is_writable) => {
-                    "read-write"
-                }
+                Registration::ReadWrite if group.is_writable() => "read-write",
                 _ => "read-only",
             };
             let unread = group.backlog.as_ref().map(|backlog| backlog.messages.to_string());

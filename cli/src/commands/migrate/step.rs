@@ -7,14 +7,18 @@ use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::bodies::topic_config::TopicConfig;
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::names::RETRY_PREFIX;
 
+use super::record::Record;
 use super::snapshot::{Group, Registration, Side};
 
 /// What to do next.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
     Apply(Vec<Action>),
+    /// Store these entries in the record.
+    Remember(Record),
     /// Write this mode into the new cluster's manifest, once per run, and wait until its brokers apply it.
     SetRegistration(Registration),
     /// Poll again. The text describes what is missing.
@@ -28,6 +32,8 @@ pub enum Step {
 /// A condition that must hold for a duration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
+    /// What the user must do so that it holds.
+    pub request: Option<String>,
     pub what: String,
     pub time: Duration,
     /// Per broker group, the max offsets of queues that must not grow meanwhile.
@@ -44,7 +50,12 @@ pub struct Action {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
+    /// Creates a topic.
     Topic(TopicConfig),
+    /// Sets the queues to which an ordered topic moves.
+    Queues(TopicConfig),
+    /// Adds or removes a topic's write permission.
+    Permission(TopicConfig),
     Group(Box<SubscriptionGroupConfig>),
     Mode(SetMessageRequestMode),
     User(UserInfo),
@@ -55,26 +66,48 @@ pub enum Change {
         topic: String,
         queue: i32,
     },
-    /// Removes the fixed queue list of a topic.
-    RemoveList(SetQueueLayout),
+    /// Sets or removes the fixed queue list of a topic.
+    List(SetQueueLayout),
     /// Makes a whole broker read-only.
     MakeReadOnly,
 }
 
+impl Condition {
+    /// Returns the condition that none of these groups stores a message of the selected topics.
+    pub fn quiet<'a>(
+        groups: impl IntoIterator<Item = &'a Group>,
+        selects: &dyn Fn(&str) -> bool,
+        time: Duration,
+        what: &str,
+    ) -> Condition {
+        let mut ends =
+            Vec::from_iter(groups.into_iter().filter_map(|group| Some(group.backlog.as_ref()?.ends.clone())));
+        ends.iter_mut().for_each(|ends| ends.retain(|(topic, _), _| selects(topic)));
+        Condition { request: None, what: what.to_owned(), time, ends }
+    }
+}
+
 impl Step {
     pub fn after(time: Duration, what: &str, then: Step) -> Step {
-        Step::After(Condition { what: what.to_owned(), time, ends: Vec::new() }, Box::new(then))
-    }
-
-    /// Like [`Step::after`], but the wait restarts whenever one of these groups stores a message.
-    pub fn after_quiet(groups: &[Group], time: Duration, what: &str, then: Step) -> Step {
-        let ends = groups.iter().filter_map(|group| Some(group.backlog.as_ref()?.ends.clone())).collect();
-        Step::After(Condition { what: what.to_owned(), time, ends }, Box::new(then))
+        Step::After(
+            Condition { request: None, what: what.to_owned(), time, ends: Vec::new() },
+            Box::new(then),
+        )
     }
 
     /// Returns the step that applies these, if there are any.
     pub fn apply(actions: Vec<Action>) -> Option<Step> {
         (!actions.is_empty()).then_some(Step::Apply(actions))
+    }
+
+    /// Returns whether a wait goes on during this step. Consumer groups come and go at any time, and a copy of one changes
+    /// no route that clients must fetch.
+    fn continues_wait(&self) -> bool {
+        match self {
+            Step::Remember(_) => true,
+            Step::Apply(actions) => !actions.iter().any(|action| action.change.affects_routes()),
+            _ => false,
+        }
     }
 }
 
@@ -83,23 +116,46 @@ impl Change {
         Action { side, address: group.master.clone(), change: self }
     }
 
-    /// Changes a topic's permission. Sends no attributes: omitted ones are kept, and Java rejects setting some of them
-    /// twice.
     pub fn permission(topic: &TopicConfig, perm: i32) -> Change {
-        Change::Topic(TopicConfig { perm, attributes: BTreeMap::new(), ..topic.clone() })
+        Change::Permission(TopicConfig { perm, ..Change::without_attributes(topic) })
     }
 
-    /// Returns the kind and the name of what this change sets.
+    /// Returns the settings with which to update a topic. Omitted attributes are kept, and Java rejects setting some of them
+    /// twice.
+    pub fn without_attributes(topic: &TopicConfig) -> TopicConfig {
+        TopicConfig { attributes: BTreeMap::new(), ..topic.clone() }
+    }
+
+    /// Returns what this change does, and the name of its object.
     pub fn subject(&self) -> (&'static str, &str) {
         match self {
-            Change::Topic(topic) => ("topic", &topic.topic_name),
-            Change::Group(group) => ("consumer group", &group.group_name),
-            Change::Mode(mode) => ("request mode of", &mode.consumer_group),
-            Change::Offset { group, .. } => ("first offsets of", group),
-            Change::User(user) => ("user", &user.username),
-            Change::Acl(acl) => ("rights of", &acl.subject),
-            Change::RemoveList(request) => ("no fixed queue list for", &request.topic),
-            Change::MakeReadOnly => ("brokerPermission", "4"),
+            Change::Topic(topic) if !self.affects_routes() => ("create retry topic", &topic.topic_name),
+            Change::Topic(topic) => ("create topic", &topic.topic_name),
+            Change::Queues(topic) => ("prepare the queues of", &topic.topic_name),
+            Change::Permission(topic) if perm::is_writeable(topic.perm) => {
+                ("add the write permission of", &topic.topic_name)
+            }
+            Change::Permission(topic) => ("remove the write permission of", &topic.topic_name),
+            Change::Group(group) => ("create consumer group", &group.group_name),
+            Change::Mode(mode) => ("set the request mode of", &mode.consumer_group),
+            Change::Offset { group, .. } => ("set the first offsets of", group),
+            Change::User(user) => ("create user", &user.username),
+            Change::Acl(acl) => ("set the rights of", &acl.subject),
+            Change::List(request) if request.state.is_empty() => {
+                ("remove the fixed queue list of", &request.topic)
+            }
+            Change::List(request) => ("set the fixed queue list of", &request.topic),
+            Change::MakeReadOnly => ("set brokerPermission", "4"),
+        }
+    }
+
+    fn affects_routes(&self) -> bool {
+        match self {
+            Change::Topic(topic) => !topic.topic_name.starts_with(RETRY_PREFIX),
+            Change::Queues(_) | Change::Permission(_) | Change::List(_) | Change::MakeReadOnly => true,
+            Change::Group(_) | Change::Mode(_) | Change::Offset { .. } | Change::User(_) | Change::Acl(_) => {
+                false
+            }
         }
     }
 }
@@ -112,6 +168,10 @@ impl Stopwatch {
     /// Returns the step to take after a poll that ran from `began` to `ended`. Only the time between polls counts, so
     /// at least two are needed.
     pub fn on_step(&mut self, step: Step, began: Instant, ended: Instant) -> Step {
+        if step.continues_wait() {
+            return step;
+        }
+
         let before = self.0.take();
         let Step::After(condition, then) = step else { return step };
         let since = before.filter(|(before, _)| *before == condition).map(|(_, since)| since);
