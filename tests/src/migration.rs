@@ -13,7 +13,17 @@ use testkit::wait::until_within;
 
 /// How long anything may take on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(400);
-const ORDERED: &str = "--ordered ordered-4,ordered-5";
+const ORDERED: &str = "--ordered batch-4,batch-5,ledger-4,ledger-5,ordered-4,ordered-5";
+/// The lite pull consumer of client 4.9 does not report its queues. It gets them again when that of client 5 does.
+const ACCEPTED: &str = "--accept assigned-4";
+/// The topics that are not copied without a decision, and the reasons.
+const HELD_BACK: [&str; 5] = [
+    "ordered-{}: consumer group orderly-{} consumes it in order",
+    "ledger-{}: consumer group ledger-{} consumes it in order",
+    "batch-{}: consumer group batch-{} is not connected",
+    "jobs-{}: consumer group assigned-{} pulls",
+    "audit-{}: no consumer group is known to read it",
+];
 
 /// Builds a `gantry` command from arguments, adding those that select the new cluster.
 pub type Gantry<'a> = &'a dyn Fn(&[&str]) -> Command;
@@ -28,8 +38,9 @@ pub struct Load {
 }
 
 impl Load {
-    pub const LIGHT: Load = Load { rate: 50, route_seconds: 2 };
+    pub const LIGHT: Load = Load { rate: 40, route_seconds: 4 };
     pub const HEAVY: Load = Load { rate: 2_000, route_seconds: 6 };
+    pub const DEFAULT_TIMERS: Load = Load { rate: 200, route_seconds: 60 };
 }
 
 /// A migration with an application of each client version.
@@ -56,14 +67,18 @@ impl<'a> Migration<'a> {
     pub fn migrate_and_roll_back(&mut self) {
         self.assert_rejected("drain", "run gantry migrate join first");
         self.run_and_kill("check", "");
-        self.run_and_kill("copy", "set topic");
+        self.run_and_kill("copy", "create consumer group");
+        self.copy_all_but_held_topics();
+        self.run_ok("copy --unordered audit-4,audit-5,jobs-4,jobs-5");
         self.run_and_kill("join", "ReadOnly");
+        self.assign_new_queues();
         self.run_and_kill("join", "ReadWrite");
         self.join();
-        self.assert_rejected("drain", "drain --ordered ordered-4");
+        self.assert_rejected("drain", "batch-4: consumer group batch-4 is not connected");
+        self.start_batch_when_awaited();
         self.move_ordered("drain", true);
         self.run_and_kill("drain", "brokerPermission");
-        self.assert_rejected("join --undo", "drain --undo first");
+        self.assert_rejected("join --undo", "first run gantry migrate drain --undo");
         self.run_and_kill("drain --undo", "brokerPermission");
         self.run_ok("drain --undo");
         self.wait_for_growth("old");
@@ -73,27 +88,33 @@ impl<'a> Migration<'a> {
         assert_eq!(self.old.brokers().len(), 4, "only the old brokers are registered");
         // Messages left on the new brokers would be unreadable after the rollback.
         self.wait_all_consumed();
+        self.send_command("assign");
     }
 
-    /// Replaces the old brokers, shuts them down, and returns a summary. One consumer group is offline meanwhile and
-    /// one is stalled.
+    /// Replaces the old brokers, shuts them down, and returns a summary. Two consumer groups are offline meanwhile,
+    /// one is stalled, and one does not exist yet.
     pub fn replace(&mut self) -> String {
         self.wait_all_consumed();
         self.send_command("stop nightly");
+        self.send_command("stop batch");
         self.send_command("stall broadcast");
-        assert!(self.run_ok("check").contains("topic ordered-5 counts as ordered"));
-        assert!(self.run_ok("copy").contains("ordered-4, ordered-5"));
+        assert!(self.run_ok("check").contains("batch-5: its settings say so"));
+        self.run_ok("copy");
+        self.assign_new_queues();
         self.join();
+        self.start_batch_when_awaited();
         self.move_ordered("drain", false);
         self.run_and_kill("drain", "no consumers");
         self.assert_rejected("finish", "keep the old brokers running");
         self.send_command("start nightly");
+        self.run_and_kill("drain", "no consumer group");
+        self.send_command("start audit");
         self.run_and_kill("drain", "has not read topic");
         self.send_command("resume broadcast");
         self.run_ok("drain");
         self.run_and_kill("finish", "waiting");
         assert!(self.run_ok("status").contains("Stage: drained"));
-        self.run_ok("finish");
+        assert!(self.run_ok("finish").contains("hold nothing unread"));
         self.old.kill_brokers();
         self.wait_for_growth("new");
         self.wait_all_consumed();
@@ -104,16 +125,43 @@ impl<'a> Migration<'a> {
         )
     }
 
+    /// A consumer that has only just started may not respond yet.
+    fn copy_all_but_held_topics(&self) {
+        until_within("the copy to name each topic", TIMEOUT, || {
+            let printed = self.run_ok("copy");
+            let mut lines =
+                ["4", "5"].iter().flat_map(|client| HELD_BACK.map(|line| line.replace("{}", client)));
+            let is_complete = lines.all(|line| printed.contains(&line)) && !printed.contains("does not say");
+            is_complete.then_some(()).ok_or(printed)
+        });
+    }
+
+    fn assign_new_queues(&mut self) {
+        self.run_and_kill("join", "consumer group assigned-5 assigns its own queues");
+        self.send_command("assign");
+    }
+
     fn join(&mut self) {
-        self.run_ok("join");
+        let printed = self.run_ok("join");
+        assert!(printed.contains("ledger-4,ledger-5,ordered-4,ordered-5\n"), "the next command moves them");
         self.wait_for_growth("new");
     }
 
+    /// The producers go on sending, and none of their sends may fail.
+    fn start_batch_when_awaited(&mut self) {
+        self.run_and_kill(&format!("drain {ORDERED}"), "which has no consumers");
+        self.send_command("start batch");
+    }
+
+    /// With `kill`, a transaction is open when the producers pause, and the stage is killed while it waits for that.
     fn move_ordered(&mut self, stage: &str, kill: bool) {
         let line = format!("{stage} {ORDERED}");
+        self.run_ok(&format!("{line} --prepare"));
         self.send_command("pause ordered");
         if kill {
-            self.run_and_kill(&line, "no message arrives");
+            self.send_command("begin transaction");
+            self.run_and_kill(&line, "open transaction of topic ledger");
+            self.send_command("commit transaction");
         }
         self.run_ok(&line);
         self.send_command("resume ordered");
@@ -158,9 +206,11 @@ impl<'a> Migration<'a> {
 
     fn command(&self, line: &str) -> Command {
         println!("[{:5.1}] gantry migrate {line}", self.start.elapsed().as_secs_f64());
-        let (from, route, timeout) = (self.old.name_server(), self.route_seconds, TIMEOUT.as_secs());
-        let line = format!("migrate {line} --from {from} --route-time {route}s --timeout {timeout}s");
-        (self.gantry)(&line.split(' ').collect::<Vec<_>>())
+        let times = format!("--route-time {}s --timeout {}s", self.route_seconds, TIMEOUT.as_secs());
+        let line = format!("migrate {line} {ACCEPTED} {times}");
+        let mut command = (self.gantry)(&line.split(' ').collect::<Vec<_>>());
+        command.args(self.old.options());
+        command
     }
 
     fn run_expecting_status(&self, line: &str, status: i32) -> String {

@@ -3,6 +3,9 @@
 //! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. A campaign runs both.
 
 mod acl;
+mod leftovers;
+mod order;
+mod pair;
 mod printed;
 mod unsupported;
 
@@ -19,24 +22,47 @@ use tests::options::Options;
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
+/// The end of a manifest that enforces access control, with the super user `admin`.
+const ACL: &str = "  acl: { enabled: true, superUserSecretRef: { name: admin } }
+---
+{ apiVersion: v1, kind: Secret, metadata: { name: admin }, stringData: { username: admin, password: admin-secret } }
+";
 
 #[test]
 fn a_java_cluster_is_replaced_under_load_despite_rollbacks_and_kills() {
     for version in std::env::var("MIGRATE_FROM").as_deref().unwrap_or(size("5.3", "5.3,4.9")).split(',') {
-        let config = [&SETTINGS[..], &[SMALL]].concat();
-        let new =
-            Cluster::start("new", &Options { groups: 2, replicas: 2, config: &config, ..Options::default() });
-        let old = OldCluster::start(version, "127.0.0.1");
-        if version != "4.9" {
-            unsupported::check_names_each_unsupported_feature(&old, &new);
-        }
-        let command = |words: &[&str]| command(&new, words);
-        let mut migration = Migration::start(&old, &command, size(Load::LIGHT, Load::HEAVY));
-        migration.migrate_and_roll_back();
-        println!("from {version}: {}", migration.replace());
-        drop(migration);
-        a_killed_broker_leaves_the_old_name_server_and_returns(&old, &new);
+        replace(version, size(Load::LIGHT, Load::HEAVY));
     }
+}
+
+#[test]
+#[ignore = "it waits for the clients' default timers for over 20 minutes; make chaos runs it"]
+fn a_java_cluster_is_replaced_with_the_default_route_time() {
+    replace("5.3", Load::DEFAULT_TIMERS);
+}
+
+/// Version 4.9 has no ACL 2.0, and none of the unsupported features.
+fn replace(version: &str, load: Load) {
+    let is_current = version != "4.9";
+    let config = [&SETTINGS[..], &[SMALL]].concat();
+    let manifest = Options { groups: 2, replicas: 2, config: &config, ..Options::default() }.manifest("new");
+    let new = Cluster::from_manifest(&(manifest + if is_current { ACL } else { "" }));
+    let old = if is_current { OldCluster::secured() } else { OldCluster::start(version, "127.0.0.1") };
+
+    let command = |words: &[&str]| {
+        let mut command = command(&new, words);
+        command.env("GANTRY_USER", "admin").env("GANTRY_SECRET", "admin-secret");
+        command
+    };
+    if is_current {
+        unsupported::check_names_each_unsupported_feature(&old, &command);
+    }
+
+    let mut migration = Migration::start(&old, &command, load);
+    migration.migrate_and_roll_back();
+    println!("from {version}: {}", migration.replace());
+    drop(migration);
+    a_killed_broker_leaves_the_old_name_server_and_returns(&old, &new);
 }
 
 fn a_killed_broker_leaves_the_old_name_server_and_returns(old: &OldCluster, new: &Cluster) {

@@ -31,6 +31,7 @@
       <id>old</id>
       <dependencies>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>${old.version}</version></dependency>
+        <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-acl</artifactId><version>${old.version}</version></dependency>
       </dependencies>
     </profile>
     <profile>

@@ -6,6 +6,7 @@ use std::sync::mpsc::{self, Receiver};
 
 use serde_json::Value;
 
+use super::old_cluster::APPLICATION_USER;
 use super::{OldCluster, TIMEOUT};
 use crate::java;
 use crate::process::KillOnDrop;
@@ -18,9 +19,19 @@ pub struct Application {
 impl Application {
     /// Creates its topics and groups and starts it with client 4 or 5.
     pub fn start(old: &OldCluster, client: u8, rate: u64, route_seconds: u64) -> Application {
-        old.create_topic(&format!("plain-{client}"));
-        old.create_topic(&format!("ordered-{client}"));
-        for (group, topic) in [("push", "plain"), ("nightly", "plain"), ("orderly", "ordered")] {
+        for topic in ["plain", "ordered", "batch", "jobs", "audit"] {
+            old.create_topic(&format!("{topic}-{client}"));
+        }
+        old.create_topic_with_one_queue(&format!("ledger-{client}"));
+        let groups = [
+            ("push", "plain"),
+            ("nightly", "plain"),
+            ("orderly", "ordered"),
+            ("ledger", "ledger"),
+            ("batch", "batch"),
+            ("assigned", "jobs"),
+        ];
+        for (group, topic) in groups {
             old.create_group(&format!("{group}-{client}"), &format!("{topic}-{client}"));
         }
         let pops = client == 5 && old.has_pop();
@@ -43,6 +54,7 @@ impl Application {
             .args([u64::from(client), rate, route_seconds * 1_000].map(|number| number.to_string()));
         let mut process = command
             .arg(pops.to_string())
+            .args(old.profile().map(|_| APPLICATION_USER).into_iter().flatten())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -1,10 +1,10 @@
 //! The Java cluster that is replaced: a name server and two masters with a slave each, run by `tests/compat/reference/cluster`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use protocol::bodies::cluster_info::ClusterInfo;
-use protocol::bodies::route::TopicRouteData;
+use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
@@ -14,7 +14,7 @@ use testkit::ports::Slot;
 use testkit::wait::until_within;
 
 use super::TIMEOUT;
-use crate::connection::Connection;
+use crate::connection::{Connection, tester};
 
 /// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
 pub const SETTINGS: [(&str, &str); 5] = [
@@ -28,6 +28,16 @@ pub const SETTINGS: [(&str, &str); 5] = [
 const JAVA_SETTINGS: &str = "mappedFileSizeCommitLog=67108864 enableConsumeQueueExt=false messageIndexEnable=false \
     brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 transactionOpBatchInterval=200 reviveQueueNum=1 \
     timerFlushIntervalMs=5000";
+/// ACL 2.0, with the super user of [`tester`]. To save CPU time, it verifies one signature per connection and minute.
+const ACL_SETTINGS: &str = r#"authenticationEnabled=true authorizationEnabled=true
+    authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider
+    authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider
+    authenticationStrategy=org.apache.rocketmq.auth.authentication.strategy.StatefulAuthenticationStrategy
+    initAuthenticationUser={"username":"tester","password":"tester-s3cr3t"}
+    innerClientAuthenticationCredentials={"accessKey":"tester","secretKey":"tester-s3cr3t"}"#;
+/// The name and password of the applications' user in a cluster with access control.
+pub(super) const APPLICATION_USER: [&str; 2] = ["shop", "shop-secret"];
+const MASTER_PORTS: [u16; 2] = [10911, 10951];
 
 /// A running Java cluster. Dropping it stops the processes.
 pub struct OldCluster {
@@ -35,12 +45,37 @@ pub struct OldCluster {
     host: String,
     dir: TempDir,
     slot: Slot,
+    is_secured: bool,
 }
 
 impl OldCluster {
     /// Starts version `5.3` or `4.9` at an address of this host.
     pub fn start(version: &str, host: &str) -> OldCluster {
         OldCluster::launch(("two-pairs", 4), version, host, &migration_settings(""))
+    }
+
+    /// Starts version 5.3 with access control. The applications' user may use all topics and consumer groups.
+    pub fn secured() -> OldCluster {
+        let mut old =
+            OldCluster::launch(("two-pairs", 4), "5.3", "127.0.0.1", &migration_settings(ACL_SETTINGS));
+        old.is_secured = true;
+        std::fs::write(old.profile().expect("it is secured"), "user=tester\nsecret=tester-s3cr3t\n")
+            .expect("the profile is written");
+
+        let [name, password] = APPLICATION_USER;
+        let user = json!({ "username": name, "password": password, "userType": "Normal" });
+        let subject = format!("User:{name}");
+        let entries = ["Topic:*", "Group:*"].map(
+            |resource| json!({ "resource": resource, "actions": ["Pub", "Sub", "Get"], "decision": "Allow" }),
+        );
+        let acl = json!({ "subject": subject, "policies": [{ "policyType": "Custom", "entries": entries }] });
+
+        // A Java slave does not copy users, and consumers send it their heartbeats.
+        for broker in old.brokers() {
+            old.call(&broker, RequestCode::CREATE_USER, &[("username", name)], &user.to_string());
+            old.call(&broker, RequestCode::CREATE_ACL, &[("subject", &subject)], &acl.to_string());
+        }
+        old
     }
 
     /// Starts a single master of version 5.3 instead, with more settings: `key=value key=value`.
@@ -60,7 +95,13 @@ impl OldCluster {
 
     fn launch((profile, brokers): (&str, usize), version: &str, host: &str, settings: &str) -> OldCluster {
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
-        let old = OldCluster { version: version.to_owned(), host: host.to_owned(), dir, slot: Slot::take() };
+        let old = OldCluster {
+            version: version.to_owned(),
+            host: host.to_owned(),
+            dir,
+            slot: Slot::take(),
+            is_secured: false,
+        };
         let mut up = old.script(&["up", profile]);
         up.env("EXTRA", settings).env("SERVER", version).env("ADDRESS", host).env("SMALL", "1");
         up.env("NS_PORT", (9876 + old.slot.offset).to_string())
@@ -77,9 +118,23 @@ impl OldCluster {
         format!("{}:{}", self.host, 9876 + self.slot.offset)
     }
 
+    /// Returns the options with which `gantry migrate` finds this cluster.
+    pub fn options(&self) -> Vec<String> {
+        let mut options = vec!["--from".to_owned(), self.name_server()];
+        if let Some(profile) = self.profile() {
+            options.extend(["--from-profile".to_owned(), profile.display().to_string()]);
+        }
+        options
+    }
+
+    /// Returns the profile of the super user, if the cluster has access control.
+    pub(super) fn profile(&self) -> Option<PathBuf> {
+        self.is_secured.then(|| self.dir().join("profile"))
+    }
+
     /// Returns the addresses of all brokers that the name server knows.
     pub fn brokers(&self) -> Vec<String> {
-        let body = call(&self.name_server(), RequestCode::GET_BROKER_CLUSTER_INFO, &[], "");
+        let body = self.call(&self.name_server(), RequestCode::GET_BROKER_CLUSTER_INFO, &[], "");
         let groups = ClusterInfo::decode(&body).expect("a list of brokers").broker_addr_table;
         groups.into_values().flat_map(|group| group.broker_addrs.into_values()).collect()
     }
@@ -92,21 +147,38 @@ impl OldCluster {
         self.version != "4.9"
     }
 
+    /// Creates a topic with two queues on each master.
     pub(super) fn create_topic(&self, topic: &str) {
+        self.create_topic_on(&MASTER_PORTS, topic, "2");
+    }
+
+    /// Creates a topic with one queue on the second master.
+    pub(super) fn create_topic_with_one_queue(&self, topic: &str) {
+        self.create_topic_on(&MASTER_PORTS[1..], topic, "1");
+    }
+
+    fn create_topic_on(&self, ports: &[u16], topic: &str, queues: &str) {
         let fields = [
             ("topic", topic),
             ("defaultTopic", "TBW102"),
-            ("readQueueNums", "2"),
-            ("writeQueueNums", "2"),
+            ("readQueueNums", queues),
+            ("writeQueueNums", queues),
             ("perm", "6"),
             ("topicFilterType", "SINGLE_TAG"),
             ("order", "false"),
         ];
-        self.call_masters(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
-        until_within("a route to both masters", TIMEOUT, || {
-            let route = call(&self.name_server(), RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields[..1], "");
-            (TopicRouteData::decode(&route).ok()?.queue_datas.len() == 2).then_some(())
+        for port in ports {
+            self.call(&self.address(*port), RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
+        }
+        until_within("a route to its masters", TIMEOUT, || {
+            (self.queues(topic).len() == ports.len()).then_some(())
         });
+    }
+
+    fn queues(&self, topic: &str) -> Vec<QueueData> {
+        let route =
+            self.call(&self.name_server(), RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", topic)], "");
+        TopicRouteData::decode(&route).expect("a route").queue_datas
     }
 
     pub(super) fn enable_pop(&self, topic: &str, group: &str) {
@@ -122,10 +194,13 @@ impl OldCluster {
             &[],
             &json!({ "groupName": group }).to_string(),
         );
-        for queue in ["0", "1"] {
-            let fields =
-                [("consumerGroup", group), ("topic", topic), ("queueId", queue), ("commitOffset", "0")];
-            self.call_masters(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, "");
+        for QueueData { broker_name, read_queue_nums, .. } in self.queues(topic) {
+            let master = self.address(MASTER_PORTS[usize::from(broker_name == "broker-1")]);
+            for queue in (0..read_queue_nums).map(|queue| queue.to_string()) {
+                let fields =
+                    [("consumerGroup", group), ("topic", topic), ("queueId", &queue), ("commitOffset", "0")];
+                self.call(&master, RequestCode::UPDATE_CONSUMER_OFFSET, &fields, "");
+            }
         }
     }
 
@@ -140,8 +215,25 @@ impl OldCluster {
 
     /// Sends a request to both masters until it succeeds, and returns the response bodies.
     pub fn call_masters(&self, code: RequestCode, fields: &[(&str, &str)], body: &str) -> [Vec<u8>; 2] {
-        [10911, 10951]
-            .map(|port| call(&format!("{}:{}", self.host, port + self.slot.offset), code, fields, body))
+        MASTER_PORTS.map(|port| self.call(&self.address(port), code, fields, body))
+    }
+
+    fn address(&self, port: u16) -> String {
+        format!("{}:{}", self.host, port + self.slot.offset)
+    }
+
+    fn call(&self, address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
+        until_within(&format!("{address} to serve {}", code.name()), TIMEOUT, || {
+            let response = Connection::connect(address).and_then(|connection| {
+                connection.signing(self.is_secured.then(tester)).call(code, &Fields(fields), body.as_bytes())
+            });
+            match response.map_err(|error| error.to_string())? {
+                response if response.code == ResponseCode::SUCCESS => Ok(response.body),
+                // An earlier attempt has timed out, and created the user all the same.
+                response if response.remark.contains("is existed") => Ok(response.body),
+                response => Err(format!("{response:?}")),
+            }
+        })
     }
 
     fn script(&self, words: &[&str]) -> Command {
@@ -160,15 +252,4 @@ impl Drop for OldCluster {
 fn migration_settings(more: &str) -> String {
     let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
     format!("{JAVA_SETTINGS} {shared} {more}")
-}
-
-fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
-    until_within(&format!("{address} to serve {}", code.name()), TIMEOUT, || {
-        let response = Connection::connect(address)
-            .and_then(|mut connection| connection.call(code, &Fields(fields), body.as_bytes()));
-        match response.map_err(|error| error.to_string())? {
-            response if response.code == ResponseCode::SUCCESS => Ok(response.body),
-            response => Err(format!("{response:?}")),
-        }
-    })
 }

@@ -9,23 +9,19 @@ use tests::command::gantry;
 use tests::migration::{OldCluster, SETTINGS};
 use tests::options::Options;
 
-use crate::migrate::{SMALL, command};
+use crate::migrate::{ACL, SMALL, command};
 
 const JAVA: &str = r#"authenticationEnabled=true authorizationEnabled=true timerWheelEnable=false
     authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider
     authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider
     initAuthenticationUser={"username":"root","password":"root-secret"}"#;
-const GANTRY: &str = "  acl: { enabled: true, superUserSecretRef: { name: admin } }
----
-{ apiVersion: v1, kind: Secret, metadata: { name: admin }, stringData: { username: admin, password: admin-secret } }
-";
 
 #[test]
 #[ignore = "one more Java cluster; make chaos runs it"]
 fn users_keep_their_passwords_and_permissions() {
     let config = [&SETTINGS[..], &[SMALL]].concat();
     let mut new = Cluster::from_manifest(
-        &(Options { config: &config, ..Options::default() }.manifest("secured") + GANTRY),
+        &(Options { config: &config, ..Options::default() }.manifest("secured") + ACL),
     );
     let old = OldCluster::single(JAVA);
     let from = old.name_server();
@@ -61,7 +57,7 @@ fn users_keep_their_passwords_and_permissions() {
     for stage in ["check", "copy", "join", "drain", "finish"] {
         at_new(
             "admin",
-            &format!("migrate {stage} --from {from} --from-profile {profile} --route-time 1s --timeout 3m"),
+            &format!("migrate {stage} --from {from} --from-profile {profile} --assume-unordered --route-time 1s --timeout 3m"),
         )
         .unwrap();
     }

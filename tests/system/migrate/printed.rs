@@ -22,7 +22,7 @@ fn printed_edits_lead_into_mode_controller_and_back_across_a_failover() {
     let client = |line| until_within(line, TIMEOUT, || run(line, &old));
     client("topic create orders");
 
-    assert_eq!(migrate("check") + migrate("copy"), 0);
+    assert_eq!(migrate("check") + migrate("copy --unordered orders"), 0);
     assert_eq!(migrate("join --print"), 2, "read-only, then writable");
     assert_eq!(migrate("join --print"), 0);
     assert_eq!(migrate("join --undo --print"), 2, "read-only, then outside");

@@ -2,23 +2,22 @@
 
 use protocol::codes::RequestCode;
 use serde_json::json;
-use tests::cluster::Cluster;
-use tests::migration::OldCluster;
+use tests::migration::{Gantry, OldCluster};
 
-use crate::migrate::{TIMEOUT, command};
+use crate::migrate::TIMEOUT;
 use testkit::wait::until_within;
 
 const HEARTBEATS: &str = "DefaultHeartBeatSyncerTopic";
 /// Each topic, its attributes, and what the check must report.
 const TOPICS: [(&str, &str, &str); 5] = [
-    ("shuffle", "", "topic shuffle has logical queues (a static topic"),
-    ("state", "+cleanup.policy=COMPACTION", "topic state has cleanup.policy=COMPACTION"),
-    ("audit", "+reserve.time=720", "topic audit has reserve.time=720"),
-    ("batches", "+queue.type=BatchCQ", "topic batches has queue.type=BatchCQ"),
-    (HEARTBEATS, "", "consumer groups legacy use the remoting port"),
+    ("shuffle", "", "problem: topic shuffle has logical queues (a static topic"),
+    ("state", "+cleanup.policy=COMPACTION", "problem: topic state has cleanup.policy=COMPACTION"),
+    ("audit", "+reserve.time=720", "problem: topic audit has reserve.time=720"),
+    ("batches", "+queue.type=BatchCQ", "problem: topic batches has queue.type=BatchCQ"),
+    (HEARTBEATS, "", "note: consumer groups legacy use the remoting port"),
 ];
 
-pub fn check_names_each_unsupported_feature(old: &OldCluster, new: &Cluster) {
+pub fn check_names_each_unsupported_feature(old: &OldCluster, gantry: Gantry) {
     for (topic, attributes, _) in TOPICS {
         let fields = [
             ("topic", topic),
@@ -54,9 +53,9 @@ pub fn check_names_each_unsupported_feature(old: &OldCluster, new: &Cluster) {
     }
     // A Java broker adds a message to its queue after it responds.
     until_within("the check to report every feature", TIMEOUT, || {
-        let output = command(new, &["migrate", "check", "--from", &old.name_server()]).output().unwrap();
+        let output = gantry(&["migrate", "check"]).args(old.options()).output().unwrap();
         let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        let is_complete = TOPICS.iter().all(|(.., text)| printed.contains(&format!("problem: {text}")));
+        let is_complete = TOPICS.iter().all(|(.., text)| printed.contains(text));
         (is_complete && output.status.code() == Some(1)).then_some(()).ok_or(printed)
     });
     for (topic, ..) in TOPICS {
