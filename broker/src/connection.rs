@@ -9,6 +9,7 @@ pub mod error;
 pub(crate) mod forward;
 pub mod identities;
 pub mod moves;
+mod origin;
 pub mod ownership;
 pub mod pending;
 pub mod redirected;

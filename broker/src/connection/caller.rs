@@ -2,10 +2,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{CommandHead, FrameView};
-use protocol::header::{LANGUAGE_JAVA, Serialization, VERSION};
-
-/// The version number of RocketMQ 5.0.0.
-const V5_0_0: i32 = 413;
+use protocol::header::{LANGUAGE_JAVA, Serialization, V5_0_0, VERSION};
 
 /// Identifies a request and determines how its response is encoded.
 #[derive(Debug, Clone, Copy)]

@@ -6,10 +6,8 @@
 //!
 //! - `classify`: selects the requests to forward; `upstream`: the connection to the master
 //! - `replies`: relays reply messages from the master; `producers`: relays heartbeats and transaction checks
-//! - `long_polls`: keeps consumers polling through a failover
 
 mod classify;
-mod long_polls;
 mod producers;
 mod replies;
 mod upstream;
@@ -21,6 +19,7 @@ use std::time::Instant;
 
 use protocol::codes::RequestCode;
 use protocol::frame::{FrameView, OwnedFrame};
+use protocol::polls::{MAX_HIDDEN_OUTAGE, Poll};
 use protocol::requests::{DecodeExt, ForwardedFor};
 use remoting::Peer;
 use tokio::sync::watch;
@@ -30,14 +29,12 @@ use crate::clock::sleep_until;
 use crate::connection::auth;
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
+use crate::connection::origin;
 use crate::connection::response::HandlerResult;
 use crate::handlers::pull_message;
 use crate::role::controller_mode::{Failover, ReplicaState, Route};
 use classify::{MasterNeed, need};
-use long_polls::{MAX_HIDDEN_OUTAGE, Poll};
 use upstream::Upstream;
-
-pub(super) use long_polls::is_consumer_poll;
 
 /// Queues and forwards the requests of one connection that this member cannot currently serve.
 pub struct Forwarder {
@@ -196,19 +193,7 @@ impl Forwarder {
             return;
         };
         self.peer_epoch = epoch as u64;
-
-        if peer.tls.may_act_as_member() && auth::is_inner(&self.broker, peer, frame) {
-            peer.addr = client.parse().unwrap_or(peer.addr);
-            peer.socket_ip = source.and_then(|source| source.parse().ok()).unwrap_or(peer.socket_ip);
-            return;
-        }
-
-        // A peer that is trusted to send a PROXY header may also set the address that is stored with messages.
-        if peer.tls.may_act_as_member()
-            && self.broker.config.limits.proxy_protocol_from.contains(peer.addr.ip())
-        {
-            peer.addr = client.parse().unwrap_or(peer.addr);
-        }
+        origin::adopt(&self.broker, peer, frame, &client, source.as_deref());
     }
 
     fn enter(&mut self) -> bool {

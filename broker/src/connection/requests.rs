@@ -280,7 +280,8 @@ requests! {
     MQTT_DELETE                              Broker     NoMqtt    Required     Other     General;
     MQTT_BACKLOG                             Broker     NoMqtt    Required     Other     General;
 
-    // The forwarder handles this one before the router.
+    // The session and the forwarder handle these before the router.
+    RELAYED_FOR                              Broker     Serve     Never        Other     General;
     FORWARDED_FOR                            Broker     Serve     Never        Other     General;
 
     // Not supported.
@@ -357,7 +358,8 @@ mod tests {
         let sources = concat!(
             include_str!("router.rs"),
             include_str!("../mqtt/requests.rs"),
-            include_str!("forward.rs")
+            include_str!("forward.rs"),
+            include_str!("session.rs")
         );
         let words: Vec<_> = sources.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
         let is_dispatched = |code: RequestCode| {

@@ -6,9 +6,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use access::{AuthCache, Meter};
+use access::{AuthCache, Meter, Mode};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
+use protocol::header::FIRST_WITH_GO_AWAY;
+use protocol::polls::is_consumer_poll;
 use remoting::{Peer, PeerClass, Service, Session};
 use store::{Batch, Stored};
 
@@ -17,11 +19,13 @@ use crate::clock::sleep_until;
 use crate::connection::auth;
 use crate::connection::caller::{Caller, is_reply, is_send};
 use crate::connection::error::{ResponseError, append_error};
-use crate::connection::forward::{ForwardAction, Forwarder, is_consumer_poll};
+use crate::connection::forward::{ForwardAction, Forwarder};
 use crate::connection::moves::MOVE_TOKEN;
+use crate::connection::origin::{self, Proof};
 use crate::connection::ownership::Request;
 use crate::connection::pending::{PendingResponses, SendResponder, SentBatch};
 use crate::connection::redirected::{self, END_IF_QUIET_TOKEN};
+use crate::connection::response::HandlerResult;
 use crate::connection::router;
 use crate::connection::storage_wait;
 use crate::connection::tenant;
@@ -34,8 +38,6 @@ use crate::writes::append::{self, Appended};
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;
-/// Clients before 5.3.2 would hand `GO_AWAY` to the application.
-const FIRST_WITH_GO_AWAY: i32 = 476;
 /// Placeholder for the record of a rejected send.
 const NOT_STORED: Stored = Stored { queue_offset: 0, physical: 0, size: 0 };
 
@@ -82,6 +84,8 @@ pub struct BrokerSession {
     /// Whether a send has arrived since the last [`MOVE_TOKEN`].
     has_sent: bool,
     has_polled: bool,
+    /// Whether a proxy relays a client on this connection, and has not proved the client's address.
+    has_unproved_origin: bool,
     is_moving: bool,
     is_stopping: bool,
 }
@@ -107,6 +111,7 @@ impl BrokerSession {
             was_used: true,
             has_sent: false,
             has_polled: false,
+            has_unproved_origin: false,
             is_moving: false,
             is_stopping: false,
         }
@@ -116,6 +121,13 @@ impl BrokerSession {
     /// off.
     #[inline(never)]
     fn admit(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
+        // The ACLs would be matched against the proxy's address. The proxy connects again, and must then sign.
+        if self.has_unproved_origin && self.broker.access.authorizer.mode() == Mode::Enforce {
+            self.pending.reject(&Caller::of(frame), &ResponseError::go_away(), Instant::now(), out);
+            self.peer.mailbox.close();
+            return false;
+        }
+
         let from = auth::source(&self.broker, &self.peer);
         let Err(denied) = self.broker.access.authorize(&mut self.auth_cache, from, frame) else {
             return meter(&self.auth_cache).is_none() || self.admit_by_quota(frame, out);
@@ -240,6 +252,15 @@ impl BrokerSession {
     }
 
     #[cold]
+    fn on_relayed_for(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
+        let proof = origin::on_relayed_for(&self.broker, &mut self.peer, frame);
+        self.has_unproved_origin = !matches!(proof, Ok(Proof::Signed));
+
+        let result = proof.map(|_| HandlerResult::success());
+        self.pending.respond(Caller::of(frame), Instant::now(), result, out);
+    }
+
+    #[cold]
     fn on_cancellation(&mut self, frame: &FrameView<'_>, received_at: Instant, out: &mut Vec<u8>) {
         // The timer may be in the batch.
         self.commit(out);
@@ -359,6 +380,9 @@ fn meter(cache: &AuthCache) -> Option<&Arc<Meter>> {
 
 impl Session for BrokerSession {
     fn identify(&self, frame: &FrameView<'_>) -> Option<remoting::Caller> {
+        if frame.code() == RequestCode::RELAYED_FOR {
+            return origin::relayed_caller(&self.broker, &self.peer, frame);
+        }
         self.broker.access.caller(self.peer.socket_ip, frame)
     }
 
@@ -366,6 +390,8 @@ impl Session for BrokerSession {
         let is_member = self.peer.tls.may_act_as_member()
             && self.broker.access.is_from_member(self.peer.socket_ip, frame);
         match RequestCode(frame.header.code) {
+            // The client's first request takes a client's slot.
+            RequestCode::RELAYED_FOR => PeerClass::Undecided,
             RequestCode::FORWARDED_FOR if is_member => PeerClass::Forwarded,
             _ if is_member => PeerClass::Member,
             // A joining slave sends this first, and `gantry status` uses it to detect the connection limit.
@@ -398,6 +424,8 @@ impl Session for BrokerSession {
                     out,
                 );
             }
+        } else if frame.code() == RequestCode::RELAYED_FOR {
+            return self.on_relayed_for(&frame, out);
         }
         if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.intercept(&frame, &mut self.peer)) {
             return;

@@ -91,6 +91,7 @@ impl Server {
             Code::EXCHANGE_BROKER_HA_INFO
             | Code::NOTIFY_MIN_BROKER_ID_CHANGE
             | Code::FORWARDED_FOR
+            | Code::RELAYED_FOR
             | Code::GET_SEALED_USERS
             | Code::GET_LOG_RANGE
             | Code::REGISTER_BROKER

@@ -20,6 +20,10 @@ pub const FLAG_ACCEPTS_PARTS: i32 = 1 << 8;
 pub const FLAG_PART: i32 = 1 << 9;
 /// The version ordinal that Gantry servers report: V5_3_3. Releases have odd ordinals.
 pub const VERSION: i32 = 479;
+/// The version ordinal of RocketMQ 5.0.0.
+pub const V5_0_0: i32 = 413;
+/// Clients before this version ordinal, that of 5.3.2, would hand `GO_AWAY` to the application.
+pub const FIRST_WITH_GO_AWAY: i32 = 476;
 /// The language code in all responses, because every client knows it.
 pub const LANGUAGE_JAVA: u8 = 0;
 

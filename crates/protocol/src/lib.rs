@@ -7,7 +7,7 @@
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
 //! - [`reasons`]: typed warnings and causes of rejections
 //! - [`signature`]: request signing
-//! - [`pop`]: receipt handles and retry topics for POP
+//! - [`pop`]: receipt handles and retry topics for POP; [`polls`]: long polls that a failover interrupts
 //! - [`mqtt`]: the requests of gateways, in the [`binary`] encoding
 //! - [`proxy_header`]: the PROXY protocol header of load balancers
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -24,6 +24,7 @@ pub mod listeners;
 pub mod message;
 pub mod mqtt;
 pub mod names;
+pub mod polls;
 pub mod pop;
 pub mod properties;
 pub mod proxy_header;

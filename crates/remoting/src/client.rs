@@ -125,12 +125,7 @@ struct State {
 impl Client {
     /// Connects to `host:port`, at its last known addresses; see [`resolver`].
     pub async fn connect(addr: &str, options: ClientOptions) -> Result<Client, CallError> {
-        let fail = |source| CallError::Connect { addr: addr.to_owned(), source };
-        let server = resolver::watch(addr);
-        let stream = tokio::time::timeout(options.connect_timeout, Box::pin(options.tls.connect(&server)))
-            .await
-            .map_err(|_| fail(std::io::ErrorKind::TimedOut.into()))?
-            .map_err(fail)?;
+        let (stream, server) = open(addr, &options).await?;
         let inner = Arc::new(Inner {
             addr: addr.to_owned(),
             options,
@@ -396,6 +391,17 @@ impl ResponseSink for Inner {
         drop(state);
         self.queued.notify_one();
     }
+}
+
+/// Opens a socket to `host:port`. The name stays resolved while the endpoint exists.
+pub(crate) async fn open(addr: &str, options: &ClientOptions) -> Result<(Socket, Endpoint), CallError> {
+    let fail = |source| CallError::Connect { addr: addr.to_owned(), source };
+    let server = resolver::watch(addr);
+    let stream = tokio::time::timeout(options.connect_timeout, Box::pin(options.tls.connect(&server)))
+        .await
+        .map_err(|_| fail(std::io::ErrorKind::TimedOut.into()))?
+        .map_err(fail)?;
+    Ok((stream, server))
 }
 
 /// Reads responses and writes requests until the connection is lost. `server` stays resolved meanwhile.

@@ -5,6 +5,7 @@
 //! - [`containment`]: marks the tasks whose panic ends a connection instead of the server
 //! - [`mailbox`]: lets other tasks send frames on a connection or wake its suspended requests
 //! - [`client`]: sends requests and matches responses by opaque id
+//! - [`link`]: an outgoing connection on which a session passes its peer's frames to another server
 //! - [`resolver`]: the last known addresses of host names, so that no connection waits for DNS
 //! - `read_buffer`: the input of a server connection; `buffer_pool`: the buffers that connections borrow
 //! - `fairness`: when a busy connection yields; [`wake_chain`]: keeps small requests from waking more workers
@@ -32,6 +33,7 @@ mod handshake;
 pub mod holders;
 mod incoming;
 pub mod limits;
+pub mod link;
 mod log_limit;
 pub mod mailbox;
 mod memory;
@@ -55,6 +57,7 @@ pub use incoming::{OnRequest, Response, ServerRequest};
 pub use limits::{Limits, Stats};
 pub use log_limit::LogRateLimiter;
 pub use mailbox::Mailbox;
+pub use memory::Reservation;
 pub use networks::Networks;
 pub use protocol::signature::{Credentials, Secret, Signer};
 pub use server::{Service, canonical, serve, serve_tls};

@@ -104,6 +104,12 @@ impl Mailbox {
         self.draining.load(Ordering::Relaxed)
     }
 
+    /// Counts memory that the connection's session keeps against `maxBufferedBytes`. Returns `None` if there is no room
+    /// for its caller.
+    pub fn reserve_buffer(&self, bytes: usize) -> Option<Reservation> {
+        self.reserve(Pool::Buffers, bytes, 0)
+    }
+
     /// Closes the connection without waiting for the peer to read. Returns false if it was already evicted.
     pub(crate) fn evict(&self) -> bool {
         let is_first = !self.evicted.swap(true, Ordering::Relaxed);

@@ -98,7 +98,7 @@ impl Account {
 }
 
 /// A part of a budget, released on drop or by an eviction.
-pub(crate) struct Reservation {
+pub struct Reservation {
     stats: Arc<Stats>,
     pool: Pool,
     bytes: usize,

@@ -65,6 +65,21 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    pub fn new(acceptor: Acceptor, limits: Limits, stats: Arc<Stats>) -> Arc<Shared> {
+        Arc::new(Shared {
+            read_buffers: BufferPool::for_reads(limits.read_buffer),
+            write_buffers: BufferPool::for_writes(),
+            files: Mutex::new(OpenFiles::sample(&limits, &stats)),
+            limits,
+            stats,
+            untrusted_proxy_log: Mutex::default(),
+            acceptor,
+            tls_rejection_log: Mutex::default(),
+            oversized_log: Mutex::default(),
+            eviction_log: Mutex::default(),
+        })
+    }
+
     fn set_files(&self, files: OpenFiles) {
         *self.files.lock() = files;
         self.stats.slots.lock().capacity =
@@ -128,22 +143,11 @@ pub async fn serve_tls(
     stats: Arc<Stats>,
     mut shutdown: Shutdown,
 ) {
-    let files = OpenFiles::sample(&limits, &stats);
-    if !stats.listener_started.swap(true, Ordering::Relaxed) {
-        files.log_if_too_low(&limits);
+    let shared = Shared::new(acceptor, limits, stats);
+    let files = *shared.files.lock();
+    if !shared.stats.listener_started.swap(true, Ordering::Relaxed) {
+        files.log_if_too_low(&shared.limits);
     }
-    let shared = Arc::new(Shared {
-        read_buffers: BufferPool::for_reads(limits.read_buffer),
-        write_buffers: BufferPool::for_writes(),
-        limits,
-        stats,
-        untrusted_proxy_log: Mutex::default(),
-        acceptor,
-        tls_rejection_log: Mutex::default(),
-        oversized_log: Mutex::default(),
-        eviction_log: Mutex::default(),
-        files: Mutex::new(files),
-    });
     shared.set_files(files);
     let mut state = AcceptLoop {
         service,

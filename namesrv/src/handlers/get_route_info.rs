@@ -13,9 +13,6 @@ use crate::kv_config::ORDER_TOPIC_CONFIG;
 use crate::name_server::NameServer;
 use crate::routes::{ServedList, go_client, zone};
 
-/// Clients of V4_9_4 and later read strict JSON; older Java clients expect fastjson's.
-const STANDARD_JSON_SINCE: i32 = 401;
-
 /// Brokers reconnect to a lost name server every half second, so all running brokers have registered this long after
 /// startup.
 const REGISTRATION_GRACE: Duration = Duration::from_secs(1);
@@ -52,8 +49,7 @@ pub fn handle(
             go_client::rewrite(&mut route, &list);
         }
     }
-    let standard = header.version >= STANDARD_JSON_SINCE || request.accept_standard_json_only;
-    Ok((route, if standard { Dialect::Standard } else { Dialect::Java }))
+    Ok((route, Dialect::of_routes(header.version, request.accept_standard_json_only)))
 }
 
 /// Returns the routes of the topics that `names` lists (GET_ROUTES).

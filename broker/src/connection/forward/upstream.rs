@@ -6,14 +6,15 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{FrameView, OwnedFrame};
+use protocol::polls::{self, EMPTY_RESPONSE_DELAY, EmptyResponse, Poll};
 use protocol::requests::ForwardedFor;
 use remoting::{Client, ClientOptions, Reply, Response};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::long_polls::{self, EMPTY_RESPONSE_DELAY, Poll};
 use super::{ForwardAction, producers};
+use crate::clock::now_ms;
 use crate::connection::caller::Caller;
 use crate::connection::error::ResponseError;
 use crate::connection::response::HandlerResult;
@@ -128,7 +129,7 @@ impl Upstream {
         let size = frame.size();
         let caller = Caller::of(&request);
         let poll = Poll::of(&request);
-        let is_lock = caller.code == RequestCode::LOCK_BATCH_MQ && !long_polls::is_from_gantry(&request);
+        let is_lock = caller.code == RequestCode::LOCK_BATCH_MQ && !polls::is_from_gantry(&request);
         let timeout = if is_lock { LOCK_TIMEOUT } else { FORWARD_TIMEOUT };
         // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
         // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
@@ -255,7 +256,11 @@ async fn until_closing(closing: Option<watch::Receiver<bool>>) -> Option<()> {
 
 async fn delayed_empty_response(poll: Poll) -> HandlerResult {
     sleep(EMPTY_RESPONSE_DELAY).await;
-    HandlerResult::Ready(poll.empty_response())
+
+    let empty = poll.empty_response(now_ms());
+    let mut reply = Reply::error(empty.code(), EmptyResponse::REMARK.to_owned());
+    reply.set_ext(empty);
+    HandlerResult::Ready(reply)
 }
 
 fn to_handler_result(response: Response) -> HandlerResult {

@@ -16,6 +16,16 @@ pub enum Dialect {
     Standard,
 }
 
+impl Dialect {
+    /// Returns the dialect of routes for a client of this version.
+    pub fn of_routes(version: i32, accepts_only_standard: bool) -> Dialect {
+        /// The version ordinal of RocketMQ 4.9.4.
+        const STANDARD_SINCE: i32 = 401;
+
+        if version >= STANDARD_SINCE || accepts_only_standard { Dialect::Standard } else { Dialect::Java }
+    }
+}
+
 pub(super) fn to_vec<T: Serialize + ?Sized>(value: &T, dialect: Dialect) -> Result<Vec<u8>, JsonError> {
     let mut writer = Writer { out: Vec::with_capacity(256), dialect };
     value.serialize(&mut writer)?;

@@ -48,6 +48,15 @@ headers! {
         epoch: i64 = "epoch",
     }
 
+    /// RELAYED_FOR (19004), Gantry only: the first request on a connection by which a proxy relays one client. Unlike
+    /// after [`ForwardedFor`], the broker treats the connection as the client's own.
+    RelayedFor<'a> {
+        /// The address of the client whose requests follow.
+        client: Cow<'a, str> = "client",
+        /// The source address for ACL checks.
+        source: Cow<'a, str> = "source",
+    }
+
     /// RESET_MASTER_FLUSH_OFFSET (908).
     ResetMasterFlushOffset {
         /// The value that slaves should use as the master's flushed offset.

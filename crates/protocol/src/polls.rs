@@ -3,28 +3,34 @@
 
 use std::time::Duration;
 
-use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::FrameView;
-use protocol::header::FLAG_ACCEPTS_PARTS;
-use protocol::requests::{
-    DecodeExt, PULL_SUSPEND, PopMessage, PopMessageReply, PullMessage, PullMessageReply,
+use crate::codes::{RequestCode, ResponseCode};
+use crate::frame::{ExtWriter, FrameView};
+use crate::header::FLAG_ACCEPTS_PARTS;
+use crate::requests::{
+    DecodeExt, EncodeExt, PULL_SUSPEND, PopMessage, PopMessageReply, PullMessage, PullMessageReply,
 };
-use remoting::Reply;
 
 /// The delay of an empty response, which sets the rate at which a consumer polls.
-pub(super) const EMPTY_RESPONSE_DELAY: Duration = Duration::from_millis(100);
+pub const EMPTY_RESPONSE_DELAY: Duration = Duration::from_millis(100);
 /// How long a connection gets empty responses while there is no master. Errors follow, so that the outage shows.
-pub(super) const MAX_HIDDEN_OUTAGE: Duration = Duration::from_secs(10);
+pub const MAX_HIDDEN_OUTAGE: Duration = Duration::from_secs(10);
 
 /// A long poll of a consumer.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Poll {
+pub enum Poll {
     Pull { offset: i64 },
     Pop { invisible_ms: i64 },
 }
 
+/// A response that leaves a consumer where it is.
+#[derive(Debug, Clone, Copy)]
+pub struct EmptyResponse {
+    poll: Poll,
+    now_ms: i64,
+}
+
 /// Returns whether a request comes from one of Gantry's own clients. These retry at once, and need to see errors.
-pub(super) fn is_from_gantry(frame: &FrameView<'_>) -> bool {
+pub fn is_from_gantry(frame: &FrameView<'_>) -> bool {
     frame.header.flag & FLAG_ACCEPTS_PARTS != 0
 }
 
@@ -51,33 +57,43 @@ impl Poll {
         }
     }
 
-    /// Returns a response that leaves the consumer where it is.
-    pub fn empty_response(self) -> Reply {
-        let mut reply = Reply::default();
-        match self {
-            Poll::Pull { offset } => {
-                reply.code = ResponseCode::PULL_NOT_FOUND;
-                reply.set_ext(PullMessageReply {
-                    suggest_which_broker_id: 0,
-                    next_begin_offset: offset,
-                    min_offset: 0,
-                    max_offset: offset,
-                });
-            }
-            Poll::Pop { invisible_ms } => {
-                reply.code = ResponseCode::POLLING_TIMEOUT;
-                reply.set_ext(PopMessageReply {
-                    pop_time: crate::clock::now_ms(),
-                    invisible_time: invisible_ms,
-                    revive_qid: 0,
-                    rest_num: 0,
-                    start_offset_info: None,
-                    msg_offset_info: None,
-                    order_count_info: None,
-                });
-            }
+    /// Returns the response for the time `now_ms`.
+    pub fn empty_response(self, now_ms: i64) -> EmptyResponse {
+        EmptyResponse { poll: self, now_ms }
+    }
+}
+
+impl EmptyResponse {
+    pub const REMARK: &str = "the master is changing";
+
+    pub fn code(&self) -> ResponseCode {
+        match self.poll {
+            Poll::Pull { .. } => ResponseCode::PULL_NOT_FOUND,
+            Poll::Pop { .. } => ResponseCode::POLLING_TIMEOUT,
         }
-        reply.remark = Some("the master is changing".to_owned());
-        reply
+    }
+}
+
+impl EncodeExt for EmptyResponse {
+    fn encode(&self, w: &mut ExtWriter<'_>) {
+        match self.poll {
+            Poll::Pull { offset } => PullMessageReply {
+                suggest_which_broker_id: 0,
+                next_begin_offset: offset,
+                min_offset: 0,
+                max_offset: offset,
+            }
+            .encode(w),
+            Poll::Pop { invisible_ms } => PopMessageReply {
+                pop_time: self.now_ms,
+                invisible_time: invisible_ms,
+                revive_qid: 0,
+                rest_num: 0,
+                start_offset_info: None,
+                msg_offset_info: None,
+                order_count_info: None,
+            }
+            .encode(w),
+        }
     }
 }
