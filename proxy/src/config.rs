@@ -6,12 +6,24 @@ use std::time::Duration;
 use settings::proxy as key;
 use settings::{Binding, ConfigErrors, Custom, Reader, UnknownKey, config_struct, unprinted};
 
+use crate::remoting_port::AdvertisedAddress;
+
+pub(crate) const DEFAULT_REMOTING_PORT: u16 = key::remotingListenPort.default as u16;
+
 config_struct! {
     /// All settings. Only the files of `tls` and `access` are reloaded while the proxy runs.
     #[derive(Debug, Clone, PartialEq)]
     pub struct Config {
         pub frontend: frontend::config::Config = frontend::config::Config::FIELDS,
         pub listen_port: u16 = Custom { read: listen_port, print: |port| key::grpcServerPort.print(port) },
+        /// `None` if it is not set.
+        pub remoting_port: Option<u16> = Custom { read: remoting_port, print: print_remoting_port },
+        pub remoting_address: Option<AdvertisedAddress> = key::remotingAccessAddr.parsed(
+            "host or host:port, at which clients reach the proxy",
+            |text| if text.is_empty() { Some(None) } else { AdvertisedAddress::parse(text).map(Some) },
+            |address| address.as_ref().map(AdvertisedAddress::to_string).unwrap_or_default(),
+        ),
+        pub remoting_port_forward: bool = key::remotingPortForward,
         pub apache_metrics: bool = key::enableApacheMetrics,
         pub cluster_name: String = key::proxyClusterName,
         pub check_message_type: bool = key::enableTopicMessageTypeCheck,
@@ -73,6 +85,15 @@ impl Deref for Config {
 fn listen_port(read: &mut Reader<'_>) -> u16 {
     let port: u16 = key::listenPort.read(read);
     key::grpcServerPort.with_default(port.into()).read(read)
+}
+
+fn remoting_port(read: &mut Reader<'_>) -> Option<u16> {
+    let is_given = read.optional(key::remotingListenPort.name).is_some();
+    is_given.then(|| key::remotingListenPort.read(read))
+}
+
+fn print_remoting_port(port: &Option<u16>) -> settings::Pairs {
+    key::remotingListenPort.print(&port.unwrap_or(DEFAULT_REMOTING_PORT))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers. It holds no durable state.
+//! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers, and relays Java clients of the remoting protocol.
+//! It holds no durable state.
 //!
 //! - [`run`]: startup and shutdown; [`config`]: the settings; `metrics`; `state`: state shared by all calls
 //! - `server`: connections; `executor`: runs their calls; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2;
@@ -11,6 +12,7 @@
 //! - `watches`: tells waiting receives which master has messages
 //! - `connection`: state of one connection; `stream`: commands on a telemetry stream; [`time`]: protobuf times
 //! - `renew`: keeps a delivered message invisible while a push consumer processes it
+//! - `remoting_port`: the port for remoting clients, which uses none of the modules for gRPC
 //!
 //! Broker calls, users and resource limits are in the `frontend` crate. The proxy does not depend on broker internals
 //! and also works with Java brokers.
@@ -32,6 +34,7 @@ mod names;
 mod presence;
 mod registration;
 mod relay;
+mod remoting_port;
 mod renew;
 mod router;
 mod run;

@@ -4,12 +4,16 @@ use std::sync::Arc;
 
 use daemon::addresses::{bind, bind_optional};
 use daemon::signals::Shutdown;
+use daemon::tls::Port;
 use frontend::run::Process;
 pub use frontend::run::RunError;
+use futures::future::OptionFuture;
 use tokio::net::TcpListener;
-use tracing::info;
+use tracing::{info, warn};
 
+use crate::config::DEFAULT_REMOTING_PORT;
 use crate::handshake::Handshake;
+use crate::remoting_port::RemotingPort;
 use crate::state::Proxy;
 use crate::{Config, metrics, registration, renew, server};
 
@@ -17,6 +21,8 @@ use crate::{Config, metrics, registration, renew, server};
 pub struct Listeners {
     /// The listener for gRPC clients.
     pub grpc: TcpListener,
+    /// The listener for remoting clients.
+    pub remoting: Option<TcpListener>,
     /// The listener for probes and metrics.
     pub http: Option<TcpListener>,
 }
@@ -28,7 +34,18 @@ impl Listeners {
     /// [`RunError::Bind`] with address and setting.
     pub async fn bind(config: &Config) -> Result<Self, RunError> {
         let http = bind_optional(config.bind_address, config.health_port, "healthPort").await?;
-        Ok(Self { grpc: bind(config.bind_address, config.listen_port, "grpcServerPort").await?, http })
+        let grpc = bind(config.bind_address, config.listen_port, "grpcServerPort").await?;
+
+        let port = config.remoting_port.unwrap_or(DEFAULT_REMOTING_PORT);
+        let remoting = match bind_optional(config.bind_address, port, "remotingListenPort").await {
+            // Many programs use the default port, and a proxy that serves only gRPC must start beside them.
+            Err(error) if config.remoting_port.is_none() => {
+                warn!("running without the remoting port: {error}, or set remotingListenPort=0");
+                None
+            }
+            bound => bound?,
+        };
+        Ok(Self { grpc, remoting, http })
     }
 }
 
@@ -50,6 +67,19 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     if let Ok(addr) = listeners.grpc.local_addr() {
         info!(%addr, "proxy listening");
     }
-    let serve = server::serve(listeners.grpc, proxy.clone(), handshake);
+    let grpc = server::serve(listeners.grpc, proxy.clone(), handshake);
+
+    let remoting = listeners.remoting.map(|listener| {
+        if let Ok(addr) = listener.local_addr() {
+            info!(%addr, "proxy listening for remoting clients");
+        }
+        let port = RemotingPort::new(proxy.clone());
+        port.register(&process.metrics);
+        port.serve(listener, process.tls.acceptor(Port::Main))
+    });
+
+    let serve = async {
+        tokio::join!(grpc, OptionFuture::from(remoting));
+    };
     process.run(proxy.cluster.clone(), listeners.http, shutdown, proxy.stopping.clone(), serve).await
 }

@@ -39,6 +39,14 @@ impl Host {
         text.parse().ok().map(Host::Ip).or_else(|| is_name.then(|| Host::Name(text.to_owned())))
     }
 
+    /// Returns whether it names the client's own machine.
+    pub fn is_loopback(&self) -> bool {
+        match self {
+            Host::Ip(ip) => ip.is_loopback(),
+            Host::Name(name) => name.eq_ignore_ascii_case("localhost"),
+        }
+    }
+
     /// Returns `host:port`, with an IPv6 address in brackets.
     pub fn with_port(&self, port: u16) -> String {
         match self {

@@ -34,6 +34,7 @@ use tracing::{info, warn};
 use crate::error::{Code, ResponseError, Result, success};
 use cache::{Cache, CacheConfig};
 use liveness::CHECK_INTERVAL;
+pub use liveness::Health;
 use metadata::{BrokerSettings, Topic};
 use server::{Failure, Request, Server};
 
@@ -108,6 +109,16 @@ impl Cluster {
     /// Returns whether a broker group has a master that has not failed recently.
     pub fn is_healthy(&self, broker: &str) -> bool {
         self.masters.read().get(broker).is_some_and(|master| !master.server.is_avoided())
+    }
+
+    /// Returns the settings for a connection that the caller opens itself.
+    pub fn client_options(&self) -> &ClientOptions {
+        &self.options
+    }
+
+    /// Reports that such a connection has failed, so that the name servers are asked for the masters at once.
+    pub fn on_connection_failed(&self) {
+        self.call_failed.notify_one();
     }
 
     /// Sends a request to a group's master, once.

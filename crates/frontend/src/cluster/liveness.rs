@@ -25,7 +25,29 @@ pub struct Liveness {
     pub is_retired: bool,
 }
 
+/// What [`Liveness`] means for a connection to the master.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Health {
+    Alive,
+    /// The name servers list no master for its group. Either they have restarted, or its process has ended.
+    Unlisted,
+    Silent,
+    Lost,
+}
+
 impl Liveness {
+    pub fn health(&self) -> Health {
+        if self.is_lost() {
+            Health::Lost
+        } else if self.silent_since.is_some() {
+            Health::Silent
+        } else if self.is_unlisted {
+            Health::Unlisted
+        } else {
+            Health::Alive
+        }
+    }
+
     pub fn is_usable(&self) -> bool {
         self.silent_since.is_none() && !self.is_retired
     }

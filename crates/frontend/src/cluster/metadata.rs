@@ -11,7 +11,7 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::reasons::Rejection;
-use protocol::requests::{Fields, NoFields};
+use protocol::requests::{EncodeExt, Fields, NoFields};
 use tokio::time::Instant;
 
 use super::server::{Failure, Request, numeric_field};
@@ -38,6 +38,16 @@ impl BrokerSettings {
 impl Cluster {
     pub async fn topic(self: &Arc<Self>, name: &str) -> Result<Arc<Topic>> {
         self.topics.get(name, |old| Box::pin(self.clone().fetch_topic(name.to_owned(), old))).await
+    }
+
+    /// Asks the name servers for a route. It is not cached.
+    pub async fn route(&self, fields: &(dyn EncodeExt + Sync)) -> Result<TopicRouteData> {
+        let route: TopicRouteData =
+            self.query_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, fields)).await?;
+
+        let unknown = route.broker_datas.iter().filter(|group| self.master(&group.broker_name).is_none());
+        unknown.for_each(|group| self.on_listed(group));
+        Ok(route)
     }
 
     /// Returns a group's settings, from the brokers of `topic` if one is given; the defaults if it does not exist yet.
@@ -84,9 +94,7 @@ impl Cluster {
     async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic> {
         let requested_at = Instant::now();
         let fields = Fields(&[("topic", &name)]);
-        let result =
-            self.query_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
-        let route: TopicRouteData = result.map_err(|error| match &old {
+        let route = self.route(&fields).await.map_err(|error| match &old {
             // Not a deletion: the name server has just started, or the topic's brokers are restarting.
             Some(old)
                 if error.reason == Some(Rejection::RegistrationPending)
@@ -96,8 +104,6 @@ impl Cluster {
             }
             _ => error,
         })?;
-        let unknown = route.broker_datas.iter().filter(|group| self.master(&group.broker_name).is_none());
-        unknown.for_each(|group| self.on_listed(group));
 
         let mut groups = route.queue_datas.clone();
         // A master that is down would delay each refresh while sends wait for a new list.

@@ -15,7 +15,7 @@ use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::liveness::{CHECK_INTERVAL, Liveness, MAX_SILENCE};
+use super::liveness::{CHECK_INTERVAL, Health, Liveness, MAX_SILENCE};
 use crate::budget::Budget;
 use crate::error::{Code, ResponseError, Result};
 
@@ -168,6 +168,10 @@ impl Server {
 
     pub fn is_avoided(&self) -> bool {
         self.silent_since().is_some() || self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    pub fn health(&self) -> Health {
+        self.liveness.borrow().health()
     }
 
     /// Returns when the server was found to be silent, if it still is.

@@ -6,10 +6,19 @@ use crate::table::table;
 table! {
     include frontend;
 
-    /// The port for clients.
+    /// The port for gRPC clients.
     listenPort: Number(0..=65_535) = 8081, Forbidden;
     /// Apache RocketMQ's name for the port. It overrides `listenPort`. Default: `listenPort`.
     grpcServerPort: Number(0..=65_535) = listenPort.default, Forbidden;
+    /// The port for Java clients of the remoting protocol. 0 turns it off. It has `maxConnections` and `maxBufferedBytes`
+    /// to itself. If this is not set and the default port is in use, the proxy logs a warning and runs without it.
+    remotingListenPort: Number(0..=65_535) = 8080, Field("spec.proxy.remoting.enabled");
+    /// The address that routes contain, as `host:port`, or as `host` for `remotingListenPort`. Set it to the address of
+    /// the load balancer. Default: the proxy's own address on the client's connection.
+    remotingAccessAddr: Text = "", Field("spec.proxy.remoting.advertised");
+    /// Whether a client that connects from the proxy's own host gets `127.0.0.1` instead of `remotingAccessAddr`, as
+    /// `kubectl port-forward` needs. The operator sets `true`.
+    remotingPortForward: Flag = false, Restart;
     /// Whether `/metrics` also has Apache RocketMQ's `rocketmq_proxy_up`.
     enableApacheMetrics: Flag = false, Restart;
     /// The label `cluster` of `rocketmq_proxy_up`.

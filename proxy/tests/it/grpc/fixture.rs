@@ -32,6 +32,7 @@ pub struct Fixture {
     pub two: ScriptedServer,
     pub canned: CannedResponses,
     pub addr: String,
+    pub remoting_addr: String,
     pub channel: Channel,
     pub shutdown: Shutdown,
     pub running: JoinHandle<Result<(), RunError>>,
@@ -56,13 +57,14 @@ impl Fixture {
             always.iter().chain(settings).map(|(key, value)| (key.to_string(), value.to_string())).collect();
         let config = Config::from_properties(&pairs).unwrap();
         assert_eq!(config.unknown, []);
-        let (grpc, health) =
-            tokio::try_join!(TcpListener::bind("127.0.0.1:0"), TcpListener::bind("127.0.0.1:0")).unwrap();
-        let [addr, http] = [&grpc, &health].map(|socket| socket.local_addr().unwrap().to_string());
+        let bind = || TcpListener::bind("127.0.0.1:0");
+        let (grpc, remoting, health) = tokio::try_join!(bind(), bind(), bind()).unwrap();
+        let [addr, remoting_addr, http] =
+            [&grpc, &remoting, &health].map(|socket| socket.local_addr().unwrap().to_string());
         let (channel, shutdown) = (connect(&addr).await, Shutdown::new());
-        let running =
-            tokio::spawn(proxy::run(config, Listeners { grpc, http: Some(health) }, shutdown.clone()));
-        let fixture = Fixture { one, two, canned, addr, channel, shutdown, running, http };
+        let listeners = Listeners { grpc, remoting: Some(remoting), http: Some(health) };
+        let running = tokio::spawn(proxy::run(config, listeners, shutdown.clone()));
+        let fixture = Fixture { one, two, canned, addr, remoting_addr, channel, shutdown, running, http };
         fixture.set_masters(&[("a", &fixture.one)]);
         fixture.set_response(RequestCode::GET_TOPIC_CONFIG, json!({"attributes": {"message.type": "MIXED"}}));
         fixture.set_response(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, json!({"retryMaxTimes": 2}));

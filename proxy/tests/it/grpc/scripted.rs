@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, CommandHead, Decoded, OwnedFrame};
+use protocol::frame::{self, CommandHead, Decoded, FrameView, OwnedFrame};
 use protocol::header::Serialization;
 use protocol::requests::Fields;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -121,6 +121,15 @@ impl ReceivedRequest {
     /// Sends a one-way request on the same connection.
     pub fn send_oneway(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
         self.write(&CommandHead::request(Serialization::Json, code.0, 0).oneway(), fields, body);
+    }
+
+    /// Sends a request on the same connection. Its response arrives like a request.
+    pub fn ask(&self, code: RequestCode, opaque: i32, body: &[u8]) {
+        self.write(&CommandHead::request(Serialization::Json, code.0, opaque), &[], body);
+    }
+
+    pub fn view(&self) -> FrameView<'_> {
+        self.frame.view()
     }
 
     fn respond(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
