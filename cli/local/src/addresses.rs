@@ -51,6 +51,7 @@ impl Addresses {
         let mut endpoints = Endpoints {
             name_servers: join(Role::NameServer, &|ports| Some(ports.advertised())),
             proxy: join(Role::Proxy, &|ports| Some(ports.remoting)),
+            proxy_remoting: join(Role::Proxy, &|ports| ports.proxy_remoting),
             mqtt: join(Role::Gateway, &|ports| {
                 Some(if needs_tls { ports.gateway?.mqtt_tls } else { ports.remoting })
             }),

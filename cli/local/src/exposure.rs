@@ -65,10 +65,7 @@ pub struct Host(addresses::Host);
 impl Host {
     /// Returns whether it names the client's own machine.
     pub fn is_loopback(&self) -> bool {
-        match &self.0 {
-            addresses::Host::Ip(ip) => ip.is_loopback(),
-            addresses::Host::Name(name) => name.eq_ignore_ascii_case("localhost"),
-        }
+        self.0.is_loopback()
     }
 }
 

@@ -1,9 +1,9 @@
-//! Port allocation for proxies and gateways. Their default ports (8081, 1883 and 5672) are often taken and no member
+//! Port allocation for proxies and gateways. Their default ports (8080, 8081, 1883 and 5672) are often taken and no member
 //! depends on them, so a taken port is replaced by the next free one.
 
 use crate::free_ports::is_free;
 use crate::model::{ClusterModel, role};
-use crate::placement::HostLayout;
+use crate::placement::{HostLayout, served};
 use crate::ports::{GatewayPorts, Ports};
 
 /// Number of consecutive ports to try, starting at the default.
@@ -21,6 +21,7 @@ pub(crate) fn assign_ports(model: &ClusterModel, layout: &mut HostLayout) -> Vec
         let assigned = layout.frontends.values().flat_map(Ports::labeled).map(|(_, port)| port).collect();
         let ports = next_free(preferred, assigned);
         layout.frontends.insert(pod.name.clone(), ports);
+        let ports = served(model, ports);
         let moved = preferred.labeled().zip(ports.labeled()).filter(|(from, to)| from != to);
         let moved =
             Vec::from_iter(moved.map(|((what, from), (_, to))| format!("{what} {to} ({from} is in use)")));
@@ -33,8 +34,8 @@ pub(crate) fn assign_ports(model: &ClusterModel, layout: &mut HostLayout) -> Vec
 
 fn next_free(preferred: Ports, mut assigned: Vec<u16>) -> Ports {
     let bind = preferred.bind;
-    let mut next = |preferred: u16| {
-        let port = (preferred..u16::MAX)
+    let mut next = |preferred: u16, step: i16| {
+        let port = std::iter::successors(Some(preferred), |port| port.checked_add_signed(step))
             .take(TRIES)
             .find(|port| !assigned.contains(port) && is_free(bind, *port))
             .unwrap_or(preferred);
@@ -42,12 +43,14 @@ fn next_free(preferred: Ports, mut assigned: Vec<u16>) -> Ports {
         port
     };
     Ports {
-        remoting: next(preferred.remoting),
-        health: next(preferred.health),
+        remoting: next(preferred.remoting, 1),
+        health: next(preferred.health, 1),
+        // The ports above it are those of the proxies for gRPC.
+        proxy_remoting: preferred.proxy_remoting.map(|preferred| next(preferred, -1)),
         gateway: preferred.gateway.map(|preferred| GatewayPorts {
-            mqtt_tls: next(preferred.mqtt_tls),
-            amqp: next(preferred.amqp),
-            amqp_tls: next(preferred.amqp_tls),
+            mqtt_tls: next(preferred.mqtt_tls, 1),
+            amqp: next(preferred.amqp, 1),
+            amqp_tls: next(preferred.amqp_tls, 1),
         }),
         ..preferred
     }

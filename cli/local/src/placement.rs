@@ -139,7 +139,7 @@ impl HostLayout {
         let role = role(pod);
         let ports_of = |member: &str| self.ports(model, member);
         let slot = port_slot(model, &pod.name).unwrap_or(PortSlot::NameServer(u32::MAX));
-        let ports = self.frontends.get(&pod.name).copied().unwrap_or(self.ports_at(slot)?);
+        let ports = served(model, self.frontends.get(&pod.name).copied().unwrap_or(self.ports_at(slot)?));
         let name_servers = self.name_servers(model);
         let dir = self.member_dir(&pod.name);
         let local_config = LocalConfig {
@@ -185,6 +185,12 @@ impl HostLayout {
     pub(crate) fn member_dir(&self, member: &str) -> PathBuf {
         self.data.join(member)
     }
+}
+
+/// Returns the ports without the one that the manifest turns off. That stays assigned, because an edit can turn it on.
+pub(crate) fn served(model: &ClusterModel, ports: Ports) -> Ports {
+    let is_enabled = model.manifest().cluster().spec.proxy.remoting().enabled;
+    Ports { proxy_remoting: ports.proxy_remoting.filter(|_| is_enabled), ..ports }
 }
 
 /// Returns the path of a member's store. Ephemeral and persistent stores have different names, so that a persistent one

@@ -20,6 +20,8 @@ const BROKER: u16 = 10911;
 const BROKER_STEP: u32 = 20;
 /// The first proxy's port, RocketMQ's default.
 const PROXY: u16 = 8081;
+/// The first proxy's port for remoting clients, RocketMQ's default. Those of further proxies are below it.
+const PROXY_REMOTING: u16 = 8080;
 /// The first gateway's ports, the registered ones of MQTT and AMQP.
 const MQTT: u16 = 1883;
 const GATEWAY: GatewayPorts = GatewayPorts { mqtt_tls: 8883, amqp: 5672, amqp_tls: 5671 };
@@ -44,6 +46,8 @@ pub struct Ports {
     pub admin: Option<u16>,
     /// Additional ports of a broker.
     pub broker: Option<BrokerPorts>,
+    /// A proxy's port for remoting clients, if it serves them. Its main port is that for gRPC.
+    pub proxy_remoting: Option<u16>,
     /// Additional ports of a gateway.
     pub gateway: Option<GatewayPorts>,
     /// Additional ports of a name server that serves other machines. `remoting` is then its internal listener.
@@ -98,7 +102,7 @@ impl Ports {
     /// Returns the ports that a user may want to publish.
     pub(crate) fn for_clients(&self) -> impl Iterator<Item = u16> {
         let gateway = self.gateway.map(|ports| [ports.mqtt_tls, ports.amqp, ports.amqp_tls]);
-        gateway.into_iter().flatten().chain([self.advertised()])
+        gateway.into_iter().flatten().chain([self.advertised()]).chain(self.proxy_remoting)
     }
 
     /// Returns the ports that must be free, each with its label.
@@ -115,6 +119,7 @@ impl Ports {
             .chain(broker_ports.into_iter().flatten())
             .chain(gateway.into_iter().flatten())
             .chain(listeners.into_iter().flatten())
+            .chain(self.proxy_remoting.map(|port| ("remoting port", port)))
             .chain(self.admin.map(|port| ("admin port", port)))
     }
 }
@@ -137,10 +142,21 @@ pub fn ports(slot: PortSlot, offset: u16) -> Result<Ports, PortTooLarge> {
     };
     let (remoting, health) = (port_at(main, index)?, port_at(health, index)?);
     let bind = Ipv4Addr::LOCALHOST.into();
-    let mut ports =
-        Ports { bind, remoting, health, admin: None, broker: None, gateway: None, listeners: None };
+    let mut ports = Ports {
+        bind,
+        remoting,
+        health,
+        admin: None,
+        broker: None,
+        proxy_remoting: None,
+        gateway: None,
+        listeners: None,
+    };
     match slot {
-        PortSlot::NameServer(_) | PortSlot::Proxy(_) => {}
+        PortSlot::NameServer(_) => {}
+        PortSlot::Proxy(_) => {
+            ports.proxy_remoting = Some(port_at(PROXY_REMOTING, 0)?.saturating_sub(index as u16))
+        }
         PortSlot::Gateway(_) => {
             ports.gateway = Some(GatewayPorts {
                 mqtt_tls: port_at(GATEWAY.mqtt_tls, index)?,
@@ -202,6 +218,7 @@ mod tests {
             health,
             admin: None,
             broker: None,
+            proxy_remoting: None,
             gateway: None,
             listeners: None,
         };

@@ -68,6 +68,13 @@ pub(crate) fn static_settings(text: &str, local: &LocalConfig) -> Settings {
             set("adminTokenFile", local.token_file.display().to_string());
         }
     }
+    if let Some(port) = local.ports.proxy_remoting {
+        settings.insert("remotingListenPort".to_owned(), port.to_string());
+        match local.exposure {
+            Some(exposure) => settings.insert("remotingAccessAddr".to_owned(), exposure.advertised(port)),
+            None => settings.remove("remotingAccessAddr"),
+        };
+    }
     // There is no Service to map ports, so the only listener uses the main port.
     settings.remove("secureListenPort");
     for value in settings.values_mut() {

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; their storage; scaling and rolling restarts |
 //! | `name_servers.rs`, `controllers.rs`, `frontend.rs`, `console.rs` | the other roles |
+//! | `proxy.rs` | the proxy's port for remoting clients |
 //! | `stateless.rs` | fields shared by proxy, gateway and console |
 //! | `listeners.rs`, `relay.rs`, `security.rs` | listeners; their relays; TLS and access control |
 //! | `archive.rs` | the archive, and restoring from one |
@@ -39,6 +40,7 @@ mod kubernetes;
 mod listeners;
 mod name_servers;
 mod observe;
+mod proxy;
 mod quotas;
 mod relay;
 pub(crate) mod schema;
@@ -65,6 +67,7 @@ pub use listeners::{
 };
 pub use name_servers::{ExternalAccess, NameServers};
 pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, PrometheusRule};
+pub use proxy::{Proxy, Remoting, RemotingService};
 pub use quotas::{ClusterQuotas, NamespaceLimits, Quota, QuotaValues, Quotas};
 pub use relay::Relay;
 pub use security::{
@@ -182,9 +185,9 @@ pub struct ClusterSpec {
     /// What a new cluster starts with. Broker groups that have served clients ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<Restore>,
-    /// The gRPC proxy.
+    /// The proxy, for gRPC clients and for Java clients that can reach only one address.
     #[serde(default)]
-    pub proxy: Frontend,
+    pub proxy: Proxy,
     /// The gateway for MQTT and AMQP 1.0 (JMS).
     #[serde(default)]
     pub gateway: Frontend,

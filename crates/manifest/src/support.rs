@@ -77,6 +77,8 @@ const KUBERNETES_ONLY: &[&str] = &[
     "spec.proxy.autoscaling",
     "spec.proxy.networkPolicyPeers",
     "spec.proxy.podTemplate",
+    "spec.proxy.remoting.advertised",
+    "spec.proxy.remoting.service",
     "spec.proxy.resources",
     "spec.proxy.scheduling",
     "spec.proxy.service",

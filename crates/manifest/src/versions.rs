@@ -73,6 +73,11 @@ pub fn has_warm_up_peers(version: &str) -> bool {
     !is_later("0.2.0", version)
 }
 
+/// Returns whether the proxies of a version serve remoting clients. Early builds of 0.2.0 ignore the settings for that.
+pub fn has_remoting_port(version: &str) -> bool {
+    !is_later("0.2.0", version)
+}
+
 /// Returns whether the brokers of a version have the setting `workerThreads`. Early builds of 0.2.0 log a warning and
 /// ignore it.
 pub fn has_broker_worker_threads(version: &str) -> bool {

@@ -91,6 +91,11 @@ impl Names {
         format!("{}-tls", self.cluster)
     }
 
+    /// Returns the name of the Service of the proxy's port for remoting clients.
+    pub fn remoting(&self) -> String {
+        format!("{}-remoting", self.cluster)
+    }
+
     pub fn client_config(&self) -> String {
         format!("{}-client", self.cluster)
     }

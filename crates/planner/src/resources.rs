@@ -31,6 +31,7 @@ mod network_policies;
 pub(crate) mod pod;
 pub(crate) mod pod_template;
 mod relays;
+mod remoting_port;
 mod scheduling;
 pub(crate) mod secrets;
 mod service;

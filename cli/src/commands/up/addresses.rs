@@ -81,6 +81,7 @@ pub fn text(addresses: &Addresses) -> String {
         ("Name server", &endpoints.name_servers),
         ("Name server for other containers", &network),
         ("Proxy for gRPC clients", &endpoints.proxy),
+        ("Proxy for Java remoting clients", &endpoints.proxy_remoting),
         ("Gateway for MQTT clients", &endpoints.mqtt),
         ("Gateway for AMQP and JMS clients", &endpoints.amqp),
         ("Console", &addresses.console),
@@ -93,7 +94,7 @@ pub fn json(addresses: &Addresses) -> Value {
     let endpoints = &addresses.endpoints;
     let mut json = json!({
         "name_server": endpoints.name_servers, "proxy": endpoints.proxy, "mqtt": endpoints.mqtt, "amqp": endpoints.amqp,
-        "console": addresses.console,
+        "proxy_remoting": endpoints.proxy_remoting, "console": addresses.console,
     });
     if let Some(network) = addresses.network_name_servers() {
         json["network_name_server"] = json!(network);

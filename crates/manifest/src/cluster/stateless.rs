@@ -48,7 +48,7 @@ impl ClusterSpec {
     pub fn stateless(&self) -> [StatelessSpec<'_>; 3] {
         let ClusterSpec { proxy, gateway, console, image, .. } = self;
         [
-            proxy.stateless(Stateless::Proxy, image.overrides.proxy.as_deref()),
+            proxy.frontend.stateless(Stateless::Proxy, image.overrides.proxy.as_deref()),
             gateway.stateless(Stateless::Gateway, image.overrides.gateway.as_deref()),
             StatelessSpec {
                 role: Stateless::Console,

@@ -125,6 +125,9 @@ pub struct Endpoints {
     /// The proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
+    /// The proxy's port for remoting clients, which use it as their name server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy_remoting: Option<String>,
     /// The gateway for MQTT; its TLS port if TLS is required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mqtt: Option<String>,

@@ -2,8 +2,11 @@
 //! ignored.
 
 use crate::cluster::{ClusterSpec, FlushMode, IdleGroups, ListenerType, LostVolume, StorageType};
-use crate::cluster::{Console, Flush, Frontend, LoadBalancer, NodePort, ScaleIn};
+use crate::cluster::{
+    Console, Flush, Frontend, LoadBalancer, NodePort, RemotingService, ScaleIn, ServiceType,
+};
 use crate::problem::Problem;
+use crate::versions::has_remoting_port;
 
 /// Returns a warning with the reason for each such setting.
 pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
@@ -36,7 +39,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         "spec.image.overrides.controller",
         "spec.brokers.replication.mode is not Controller, so no controllers run",
     );
-    for (path, given) in [("spec.proxy", &spec.proxy), ("spec.gateway", &spec.gateway)] {
+    for (path, given) in [("spec.proxy", &spec.proxy.frontend), ("spec.gateway", &spec.gateway)] {
         warn_if(
             given.autoscaling.is_some() && given.replicas != Frontend::default().replicas,
             &format!("{path}.replicas"),
@@ -44,6 +47,30 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         );
         warn_if(!given.enabled && *given != Frontend::default(), path, &format!("{path}.enabled is false"));
     }
+    let remoting = spec.proxy.remoting();
+    warn_if(
+        !spec.proxy.enabled && spec.proxy.remoting.is_some(),
+        "spec.proxy.remoting",
+        "spec.proxy.enabled is false",
+    );
+    warn_if(
+        spec.proxy.remoting.is_some()
+            && spec.version.as_deref().is_some_and(|version| !has_remoting_port(version)),
+        "spec.proxy.remoting",
+        "the proxies of spec.version have no remoting port",
+    );
+    let is_off = "spec.proxy.remoting.enabled is false";
+    warn_if(!remoting.enabled && remoting.advertised.is_some(), "spec.proxy.remoting.advertised", is_off);
+    warn_if(
+        !remoting.enabled && remoting.service != RemotingService::default(),
+        "spec.proxy.remoting.service",
+        is_off,
+    );
+    warn_if(
+        remoting.service.node_port.is_some() && remoting.service.kind == ServiceType::ClusterIP,
+        "spec.proxy.remoting.service.nodePort",
+        "the type of the Service is ClusterIP",
+    );
     warn_if(
         spec.console.password_secret_ref.is_some() && spec.acl.is_enforced(),
         "spec.console.passwordSecretRef",

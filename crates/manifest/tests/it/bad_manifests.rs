@@ -256,6 +256,16 @@ fn invalid_cluster_settings_are_rejected() {
             r#"spec.gateway.service.annotations["a b"]: "c": is not a valid annotation name"#],
         ),
         (
+            spec("proxy: { enabled: true, remoting: { service: { type: NodePort } }, config: { remotingAccessAddr: a } }"),
+            &[r#"spec.proxy.config.remotingAccessAddr: "a": cannot be set here; set spec.proxy.remoting.advertised instead"#,
+            "spec.proxy.remoting.advertised: required with the Service type NodePort; for example node.example.com:30080",
+            "spec.proxy.remoting.service.nodePort: required with the type NodePort, because advertised must lead to it; for example 30080"],
+        ),
+        (
+            spec("proxy: { enabled: true, remoting: { advertised: mq.example.com } }"),
+            &[r#"spec.proxy.remoting.advertised: "mq.example.com": must be one host and its port, such as mq.example.com:8080"#],
+        ),
+        (
             spec("proxy: { autoscaling: { min: 3, max: 2 }, config: { maxConections: 7 } }"),
             &["spec.proxy.autoscaling.min: 3: must be at most max, which is 2",
             r#"spec.proxy.config.maxConections: "7": unknown key, did you mean maxConnections?"#,

@@ -24,10 +24,14 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
             check(format!("listener {} ({:?})", listener.name, listener.kind), &listener.name);
         }
     }
-    for (name, frontend) in [("proxy", &spec.proxy), ("gateway", &spec.gateway)] {
+    for (name, frontend) in [("proxy", &spec.proxy.frontend), ("gateway", &spec.gateway)] {
         if frontend.enabled && frontend.service.kind != ServiceType::ClusterIP {
             check(format!("the {name} ({:?})", frontend.service.kind), INTERNAL);
         }
+    }
+    let remoting = spec.proxy.remoting();
+    if spec.proxy.enabled && remoting.enabled && remoting.service.kind != ServiceType::ClusterIP {
+        check(format!("the proxy's remoting port ({:?})", remoting.service.kind), INTERNAL);
     }
 
     if let Some(host) = spec.console.hosts.first().filter(|_| spec.console.enabled) {

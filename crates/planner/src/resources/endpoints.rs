@@ -7,7 +7,7 @@ use manifest::cluster::status::Endpoints;
 use manifest::cluster::{Listener, ListenerType, Stateless, TlsMode};
 
 use super::addresses::{Address, Missing, Vars, balancer_host, cluster_ip, fill, node_port};
-use super::{console, frontend, stateless};
+use super::{console, frontend, remoting_port, stateless};
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 
@@ -31,6 +31,7 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
         name_servers: Some((0..listed).map(short).collect::<Vec<_>>().join(";")),
         name_server_ips: (!ips.is_empty()).then(|| ips.join(";")),
         proxy: stateless::endpoint(desired, Stateless::Proxy, frontend::GRPC),
+        proxy_remoting: remoting_port::advertised(desired),
         mqtt: gateway(frontend::MQTT),
         amqp: gateway(frontend::AMQP),
         console: stateless::endpoint(desired, Stateless::Console, console::PORT),

@@ -4,7 +4,7 @@
 use manifest::cluster::{Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
-use super::stateless;
+use super::{remoting_port, stateless};
 use crate::desired::topology::Topology;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH, Ports};
 use crate::labels::Part;
@@ -119,7 +119,8 @@ fn stateless_policy(desired: &Desired, spec: &StatelessSpec) -> Object {
         ([], Some(listener)) => &listener.network_policy_peers,
         (own, _) => own,
     };
-    let ports: Vec<i32> = stateless::ports(spec.role).iter().map(|(_, number)| *number).collect();
+    let mut ports: Vec<i32> = stateless::ports(spec.role).iter().map(|(_, number)| *number).collect();
+    ports.extend(remoting_port::number(desired).filter(|_| spec.role == Stateless::Proxy));
     let rules = vec![rule(&ports, peers(given, &[])), rule(&[HEALTH], Vec::new())];
     policy(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), rules)
 }

@@ -5,7 +5,7 @@ use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
 use super::pod::{self, Pod};
-use super::{console, endpoints, frontend, service};
+use super::{console, endpoints, frontend, remoting_port, service};
 use crate::desired::Desired;
 use crate::desired::topology::Topology;
 use crate::labels::Part;
@@ -33,7 +33,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
             endpoints::endpoints(desired, topology.name_servers.listed).name_servers.unwrap_or_default();
         let mut workload = match spec.role {
             Stateless::Proxy => {
-                frontend::workload(desired, &spec, &desired.spec().proxy.config, &name_servers)
+                frontend::workload(desired, &spec, &remoting_port::proxy_config(desired), &name_servers)
             }
             Stateless::Gateway => frontend::workload(
                 desired,
@@ -60,10 +60,11 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         objects.extend(autoscaler(desired, &spec));
     }
 
+    objects.extend(remoting_port::service(desired));
     objects
 }
 
-/// Returns a role's ports for clients.
+/// Returns the ports of the Service that is named after a role.
 pub(super) fn ports(role: Stateless) -> Vec<Port> {
     match role {
         Stateless::Proxy => vec![frontend::GRPC],

@@ -499,7 +499,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 248b26109850957c
+    gantry.rs/intent-hash: 2c24fb4e2678ac10
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
@@ -521,6 +521,8 @@ spec:
   ingress:
   - ports:
     - port: 8081
+      protocol: TCP
+    - port: 8080
       protocol: TCP
   - ports:
     - port: 5557
@@ -1133,6 +1135,9 @@ data:
     logFormat=text
     logLevel=info
     namesrvAddr=quickstart-namesrv-0.default.svc:9876
+    remotingAccessAddr=quickstart-remoting.default.svc:8080
+    remotingListenPort=8080
+    remotingPortForward=true
     shutdownDelayMillis=5000
     shutdownTimeoutMillis=30000
     superUserFile=/etc/gantry/access/super-users
@@ -1141,7 +1146,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 072185a52f4649fa
+    gantry.rs/intent-hash: ab1b83dcc4eee02d
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
@@ -1150,7 +1155,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
-  name: quickstart-proxy-5af02e0d
+  name: quickstart-proxy-495754d7
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1198,7 +1203,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: bc6bbaa5da3445c4
+    gantry.rs/intent-hash: 145c1f780dab2d53
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
@@ -1231,7 +1236,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: a4e6fc1a9e8ecc19
+        gantry.rs/template-hash: 196f5b8eb59297ef
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: quickstart
@@ -1348,7 +1353,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: quickstart-proxy-5af02e0d
+          name: quickstart-proxy-495754d7
         name: static
       - name: gantry-access
         secret:
@@ -1610,6 +1615,40 @@ spec:
       - name: gantry-access
         secret:
           secretName: quickstart-access
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 08155c8bb4dd2d27
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.2.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  name: quickstart-remoting
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-remoting
+    port: 8080
+    protocol: TCP
+    targetPort: 8080
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  type: ClusterIP
 ---
 apiVersion: v1
 kind: Secret

@@ -555,7 +555,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: b2cc7a22d3284814
+    gantry.rs/intent-hash: 152883b95527e628
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
@@ -581,6 +581,8 @@ spec:
           app: shop
     ports:
     - port: 8081
+      protocol: TCP
+    - port: 8080
       protocol: TCP
   - ports:
     - port: 5557
@@ -1237,6 +1239,9 @@ data:
     logFormat=json
     logLevel=info
     namesrvAddr=mq-namesrv-0.default.svc:9876
+    remotingAccessAddr=mq-remoting.default.svc:8080
+    remotingListenPort=8080
+    remotingPortForward=true
     shutdownDelayMillis=5000
     shutdownTimeoutMillis=30000
     superUserFile=/etc/gantry/access/super-users
@@ -1245,7 +1250,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d74c5cab0ce4062
+    gantry.rs/intent-hash: c3c331d35af80df7
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
@@ -1254,7 +1259,7 @@ metadata:
     app.kubernetes.io/version: "0.2.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
-  name: mq-proxy-7b665e76
+  name: mq-proxy-d3f7ea38
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1332,7 +1337,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 889e68056588ae9c
+    gantry.rs/intent-hash: 000c00c0f4543a8f
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
@@ -1365,7 +1370,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: feb8d1e700891b2d
+        gantry.rs/template-hash: cf70d822bcf88858
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: mq
@@ -1485,7 +1490,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: mq-proxy-7b665e76
+          name: mq-proxy-d3f7ea38
         name: static
       - name: gantry-access
         secret:
@@ -2060,6 +2065,40 @@ spec:
           - key: password
             path: password
           secretName: mq-console
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 32188cde618636fa
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.2.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-remoting
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-remoting
+    port: 8080
+    protocol: TCP
+    targetPort: 8080
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  type: ClusterIP
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -222,6 +222,16 @@ fn relay_rows() -> Vec<(&'static str, Value, Effect)> {
     ]
 }
 
+fn remoting_rows() -> Vec<(&'static str, Value, Effect)> {
+    vec![
+        ("proxy.remoting.enabled", json!(false), PROXY),
+        ("proxy.remoting.advertised", json!("mq.example.com:8080"), PROXY),
+        ("proxy.remoting.service.type", json!("ClusterIP"), PROXY),
+        ("proxy.remoting.service.annotations", json!({ "a": "b" }), Objects),
+        ("proxy.remoting.service.nodePort", json!(30_080), Objects),
+    ]
+}
+
 /// Rows for the proxy, gateway and console.
 fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
@@ -307,6 +317,7 @@ fn every_field_has_its_documented_effect() {
         (base(), rows()),
         (with_controllers(), controller_rows()),
         (with_all_roles(), stateless_rows()),
+        (with_remoting_port(), remoting_rows()),
         (with_users(), login_rows()),
         (with_archive(), archive_rows()),
         (with_relays(), relay_rows()),
@@ -545,8 +556,16 @@ fn every_field_is_covered() {
     let schema = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut leaves = BTreeSet::new();
     collect(&schema["properties"]["spec"], "", &mut leaves);
-    let rows =
-        [rows(), controller_rows(), stateless_rows(), login_rows(), archive_rows(), relay_rows()].concat();
+    let rows = [
+        rows(),
+        controller_rows(),
+        stateless_rows(),
+        remoting_rows(),
+        login_rows(),
+        archive_rows(),
+        relay_rows(),
+    ]
+    .concat();
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
@@ -638,6 +657,13 @@ fn with_all_roles() -> Value {
     manifest["spec"]["proxy"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
     manifest["spec"]["gateway"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
     manifest["spec"]["console"] = json!({ "enabled": true });
+    manifest
+}
+
+fn with_remoting_port() -> Value {
+    let mut manifest = with_all_roles();
+    manifest["spec"]["version"] = json!("0.2.0");
+    manifest["spec"]["proxy"]["remoting"] = json!({ "service": { "type": "LoadBalancer" } });
     manifest
 }
 

@@ -75,6 +75,39 @@ fn pods_set_no_user_or_group_when_the_platform_assigns_them() {
 }
 
 #[test]
+fn remoting_port_is_exposed_only_by_its_own_service_and_routes_lead_there() {
+    let node_port = "advertised: 'node.example.com:30080', service: { type: NodePort, nodePort: 30080 }";
+    for (remoting, service_type, advertised) in [
+        ("", Some("ClusterIP"), Some("mq-remoting.")),
+        ("service: { type: LoadBalancer }", Some("LoadBalancer"), Some("203.0.113.")),
+        (node_port, Some("NodePort"), Some("node.example.com:30080")),
+        ("enabled: false", None, None),
+    ] {
+        let manifest = format!(
+            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ version: 0.2.0, \
+             brokers: {{ storage: {{ size: 4Gi }} }}, \
+             proxy: {{ enabled: true, service: {{ type: LoadBalancer }}, remoting: {{ {remoting} }} }} }} }}"
+        );
+
+        let objects = objects(&manifest);
+        let has_port = |object: &&Object| {
+            let ports = object.json["spec"]["ports"].as_array();
+            object.reference.kind == Kind::Service
+                && ports.unwrap().iter().any(|port| port["targetPort"] == 8080)
+        };
+        let services = objects.iter().filter(has_port);
+        let services =
+            services.map(|service| (&*service.reference.name, service.json["spec"]["type"].as_str()));
+        let expected = service_type.map(|kind| ("mq-remoting", Some(kind)));
+        assert_eq!(Vec::from_iter(services), Vec::from_iter(expected), "{remoting}");
+
+        let setting =
+            advertised.map_or("remotingListenPort=0".to_owned(), |at| format!("remotingAccessAddr={at}"));
+        assert!(objects_as_yaml(&manifest).contains(&setting), "{remoting}");
+    }
+}
+
+#[test]
 fn broker_on_an_empty_dir_is_configured_with_its_eviction_limit() {
     let limited = "resources: { limits: { ephemeral-storage: 6Gi } }";
     for (brokers, gib) in [

@@ -1985,7 +1985,9 @@ spec:
                 type: object
               proxy:
                 default: {}
-                description: The gRPC proxy.
+                description: >-
+                  The proxy, for gRPC clients and for Java clients that can reach only one
+                  address.
                 properties:
                   autoscaling:
                     description: "Scales the number of pods with their CPU load and overrides `replicas`; requires `resources.requests.cpu`. Default: off. Live."
@@ -2039,6 +2041,48 @@ spec:
                       `gateway`. Restart.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
+                  remoting:
+                    description: "Port 8080, the one address for Java clients of the remoting protocol. Default: reachable only inside Kubernetes."
+                    properties:
+                      advertised:
+                        description: "The address at which clients reach the port, as `host:port`; required with the Service type `NodePort`. Default: the address of the Service, or of its load balancer. Restart."
+                        maxLength: 261
+                        minLength: 1
+                        type: string
+                      enabled:
+                        default: true
+                        description: "Whether the proxy serves the port. Default: true. Restart."
+                        type: boolean
+                      service:
+                        default: {}
+                        description: >-
+                          The port's own Service, `NAME-remoting`. `proxy.service` never exposes this
+                          port.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                            description: Annotations of the Service. Live.
+                            maxProperties: 64
+                            type: object
+                          nodePort:
+                            description: The port on each node, 1 to 65535; required with the type `NodePort`. Live.
+                            format: int32
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          type:
+                            default: ClusterIP
+                            description: "The type of the Service, which determines the default of `advertised`. Default: `ClusterIP`. Restart."
+                            enum:
+                            - ClusterIP
+                            - NodePort
+                            - LoadBalancer
+                            type: string
+                        type: object
+                    type: object
                   replicas:
                     default: 2
                     description: "The number of pods, 1 to 64. Default: 2. Live."
@@ -3089,6 +3133,10 @@ spec:
                     type: string
                   proxy:
                     description: The proxy.
+                    maxLength: 1024
+                    type: string
+                  proxyRemoting:
+                    description: The proxy's port for remoting clients, which use it as their name server.
                     maxLength: 1024
                     type: string
                 type: object
