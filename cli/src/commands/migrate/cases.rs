@@ -301,7 +301,7 @@ fn check_finds_client_visible_differences() {
                 fresh()
                     .topic(Old, "DefaultHeartBeatSyncerTopic", 6)
                     .with(|w| w.snapshot.proxy_clients.remoting_groups.insert("h".into())),
-                "done…proxy.remoting.expose",
+                "done…proxy.remoting.service.type",
             ),
             (fresh().orderly(), "done…T: consumer group g consumes it in order"),
             (

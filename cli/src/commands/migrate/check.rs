@@ -30,7 +30,7 @@ pub struct Unsupported {
 }
 
 const REMOTING_PORT_REMEDY: &str = "deploy spec.proxy, and point these clients at its port 8080, which serves Java clients \
-    4.9.5 or newer. A LoadBalancer or NodePort Service exposes that port only with proxy.remoting.expose: true";
+    from 4.9.5 on, except 5.0.0. To expose that port, set proxy.remoting.service.type";
 const NAME_SERVERS: &str = "namesrvAddr";
 const CONFIG: &str = "spec.brokers.config";
 /// Broker settings to compare, each with its rule and the manifest field that sets it.

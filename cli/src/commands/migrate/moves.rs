@@ -224,7 +224,7 @@ impl<'a> Move<'a> {
     }
 
     /// Returns the actions that give the target the topic's queues. A new broker group without any gets the topic all the
-    /// same: it keeps the route while the others are down, when a producer would otherwise create the topic anew.
+    /// same: it keeps the route while the others are down, when a producer would otherwise recreate the topic.
     fn set_queues(&self, topic: &str) -> Vec<Action> {
         let Move { snapshot, from, to, .. } = *self;
         let targets = snapshot.side(to);
