@@ -4,16 +4,18 @@ mod drill;
 mod events;
 mod local_cluster;
 mod ordered;
+mod remoting_port;
 mod schedule;
 mod shape;
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use testkit::campaign::{seed, size};
 use tests::application_ledger::report::Repeats;
-use tests::application_ledger::workload::{Workload, local_command};
+use tests::application_ledger::workload::{Addresses, Workload, local_command};
 
 use events::Events;
 use local_cluster::{LocalCluster, SMALL_MEMORY};
@@ -40,14 +42,25 @@ fn no_message_is_repeated_after_its_acknowledgement_in_fifty_failovers() {
 
 /// Runs the workload during a schedule of events, and checks its record.
 fn run(shape: Shape, schedule: impl FnOnce(&mut Events<'_>) -> Result<(), String>) {
+    run_with(shape, |_, _| (), |events, ()| schedule(events));
+}
+
+/// Like [`run`], with further servers. `start_servers` can adapt the workload's command to them.
+fn run_with<S>(
+    shape: Shape,
+    start_servers: impl FnOnce(&Addresses, &mut Command) -> S,
+    schedule: impl FnOnce(&mut Events<'_>, &S) -> Result<(), String>,
+) {
     let dir = create_dir();
     let cluster = LocalCluster::start(&shape.manifest(), &dir, SMALL_MEMORY);
     // Each message causes about a dozen deliveries. Several campaigns must fit on two cores with unoptimised servers.
     let interval = Duration::from_millis(size(1_000, 2_000));
-    let mut workload = Workload::start(local_command(&cluster.addresses(), interval, &dir), &dir);
+    let mut command = local_command(&cluster.addresses(), interval, &dir);
+    let servers = start_servers(&cluster.addresses(), &mut command);
+    let mut workload = Workload::start(command, &dir);
 
     let mut events = Events::new(cluster, shape, &mut workload);
-    let outcome = schedule(&mut events);
+    let outcome = schedule(&mut events, &servers);
     let cluster = events.into_cluster();
 
     let mut failures = Vec::from_iter(outcome.err());

@@ -4,6 +4,6 @@
 //! - `members`: enabling, renewing and disabling TLS under load, and rejection of non-members
 //! - `rig`: the server fixture for `members`
 
-mod clients;
+pub mod clients;
 mod members;
 mod rig;

@@ -1,10 +1,16 @@
-//! Proxies and the console as Deployments: the official gRPC client through their Service, the console's login, a rollout.
+//! Proxies and the console as Deployments: the official gRPC client through their Service, the remoting port, the
+//! console's login, a rollout.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
-use serde_json::Value;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use serde_json::{Value, json};
+use tests::connection::Connection;
+use tests::pending_messages::message;
+use tests::replies::expect;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::install::root;
@@ -30,8 +36,44 @@ pub fn proxy(kube: &Kube, namespace: &str) -> String {
     assert!(status.contains(&format!("mq-proxy.{namespace}.svc:8081; 2 of 2 proxies ready")), "{status}");
     console(&cluster);
     let passed = checks(&cluster);
+    remoting_port(&cluster);
     edits(&cluster);
-    format!("gRPC checks through two proxies: {passed}; console login, rollout, autoscaler")
+    format!("gRPC checks through two proxies: {passed}; remoting port, console login, rollout, autoscaler")
+}
+
+/// Sends through the port's Service and through `kubectl port-forward`. Each client's route must lead back the same way.
+fn remoting_port(cluster: &Cluster) {
+    let created = gantry(&cluster.namespace, &["topic", "create", "Remoting"]);
+    assert!(created.status.success(), "{}", combined_output(&created));
+
+    let mut command = cluster.kube.kubectl();
+    command
+        .args(["-n", &cluster.namespace, "port-forward", "service/mq-remoting", ":8080"])
+        .stdout(Stdio::piped());
+    let mut forward = Forward(command.spawn().expect("kubectl starts"));
+    let mut line = String::new();
+    BufReader::new(forward.0.stdout.as_mut().expect("a pipe")).read_line(&mut line).expect("a line");
+    let forwarded = line.split(' ').nth(2).unwrap_or_else(|| panic!("kubectl printed {line:?}"));
+
+    let service = format!("mq-remoting.{}.svc:8080", cluster.namespace);
+    for (address, advertised) in
+        [(&*address(cluster, "mq-remoting"), &*service), (forwarded, "127.0.0.1:8080")]
+    {
+        let route = until("a send and its route through the remoting port", LONG, || {
+            send_and_query_route(address).map_err(|error| error.to_string())
+        });
+        assert_eq!(route["brokerDatas"][0]["brokerAddrs"], json!({ "0": advertised }));
+    }
+}
+
+fn send_and_query_route(address: &str) -> io::Result<Value> {
+    let mut client = Connection::connect(address)?;
+    let fields = [&message("Remoting", "0", "1", "")[..], &[("n", "mq-broker-0")]].concat();
+    expect(ResponseCode::SUCCESS, &client.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), b"body")?)?;
+
+    let route = client.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", "Remoting")]), b"")?;
+    expect(ResponseCode::SUCCESS, &route)?;
+    Ok(serde_json::from_slice(&route.body)?)
 }
 
 /// Runs tests/compat/grpc on this host, which reaches Services.
@@ -128,7 +170,7 @@ fn get(address: &str, path: &str, cookie: &str) -> (String, Value) {
         let (mut response, mut head) = (BufReader::new(stream), String::new());
         while response.read_line(&mut head)? > 2 {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-        std::io::Result::Ok((
+        io::Result::Ok((
             head,
             serde_json::from_reader(response.take(length.unwrap_or(0))).unwrap_or_default(),
         ))
@@ -136,7 +178,7 @@ fn get(address: &str, path: &str, cookie: &str) -> (String, Value) {
     exchange().unwrap_or_else(|error| panic!("query the console at {address}: {error}"))
 }
 
-/// A running `gantry console NAME`, killed on drop.
+/// A command that forwards a port, killed on drop.
 struct Forward(Child);
 
 impl Drop for Forward {

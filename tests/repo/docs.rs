@@ -235,6 +235,7 @@ fn registered_metrics() -> BTreeSet<String> {
         "operator/src/metrics.rs",
         "operator/src/run.rs",
         "proxy/src/metrics.rs",
+        "proxy/src/remoting_port.rs",
     ];
     let mut metrics = BTreeSet::new();
     for file in files {

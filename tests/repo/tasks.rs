@@ -55,6 +55,7 @@ const CONNECTIONS: &[&str] = &[
     "gateway/src/mqtt/shared.rs",
     "gateway/src/state.rs",
     "proxy/src/grpc/client.rs",
+    "proxy/src/remoting_port/session.rs",
     "proxy/src/server.rs",
     "proxy/src/service/telemetry.rs",
 ];

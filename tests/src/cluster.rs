@@ -151,6 +151,13 @@ impl Cluster {
         until("the proxy's address", || self.printed().iter().find_map(address))
     }
 
+    /// Returns the proxies' addresses for remoting clients. The manifest must enable the proxy.
+    pub fn proxy_remoting(&self) -> String {
+        let address =
+            |line: &String| line.strip_prefix("Proxy for Java remoting clients: ").map(str::to_owned);
+        until("the proxy's address", || self.printed().iter().find_map(address))
+    }
+
     /// Returns the address of a group's master.
     pub fn broker(&self, group: u32) -> String {
         self.member_addr(group, 0)
@@ -214,10 +221,15 @@ impl Cluster {
         root.join(inside.strip_prefix("/").unwrap_or(&inside))
     }
 
+    /// Returns the path of a file for TLS or access control that all members read.
+    pub fn access_file(&self, name: &str) -> PathBuf {
+        self.data().join(format!("{}-access", self.name)).join(name)
+    }
+
     /// Returns the credentials with which members call each other.
     pub fn inner_user(&self) -> Credentials {
-        let file = self.data().join(format!("{}-access/inner-users", self.name));
-        let lines = fs::read_to_string(file).expect("every cluster has an inner user");
+        let lines =
+            fs::read_to_string(self.access_file("inner-users")).expect("every cluster has an inner user");
         Credentials::parse_lines(&lines).expect("lines of name:secret").remove(0)
     }
 

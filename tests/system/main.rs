@@ -13,6 +13,7 @@ mod migrate;
 mod mqtt;
 mod node_local;
 mod proxies;
+mod remoting_port;
 mod replication;
 mod scheduled;
 // Only debug builds can inject faults.

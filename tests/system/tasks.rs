@@ -144,7 +144,9 @@ fn panic_in_raft_stops_the_controller() {
 
 #[test]
 fn failed_task_stops_the_proxy() {
-    let proxy = |host: &Host| host.member("proxy", &format!("grpcServerPort={}", host.port(CLIENT_PORT)));
+    let proxy = |host: &Host| {
+        host.member("proxy", &format!("remotingListenPort=0\ngrpcServerPort={}", host.port(CLIENT_PORT)))
+    };
     assert_supervised(proxy, &["registration", "presence", "renewals", "routes", "client-port"]);
 }
 

@@ -46,7 +46,7 @@ pub fn reserve() -> SocketAddr {
 /// Returns the ports that a slot reserves, at offset 0.
 fn ports() -> impl Iterator<Item = u16> {
     let two_gateways = [1783, 1784, 1883, 1884, 5671, 5672, 5673, 5674, 8883, 8884];
-    let two_proxies = [7981, 7982, 8081, 8082];
+    let two_proxies = [7981, 7982, 8079, 8080, 8081, 8082];
     let five_controllers = (0..5).flat_map(|n| [9676, 9677, 9678].map(|port| port + 10 * n));
     let three_name_servers = [9776, 9777, 9778, 9876, 9877, 9878];
     let console_and_relays = [9875, 9910, 9911, 9912, 9913];

@@ -2,18 +2,17 @@
 //! with other addresses and file names.
 
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 
-use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::ports::reserve;
 use testkit::tools::tool;
-use testkit::wait::until;
 use tests::cluster::Cluster;
-use tests::command::{output, spawn_with_log};
-use tests::process::Process;
+use tests::command::output;
+
+use crate::load_balancer::{BalancerProcess, code_block, haproxy, replace};
 
 const PAGE: &str = include_str!("../../../docs/deploy/load-balancers.md");
 const MANIFEST: &str = include_str!("balanced.yaml");
@@ -37,11 +36,11 @@ impl Balancer {
 
     fn configuration(self) -> String {
         match self {
-            Balancer::Nginx => code_block("nginx").to_owned(),
-            Balancer::Haproxy => code_block("haproxy").to_owned(),
-            Balancer::Unpooled => replace(code_block("nginx"), "keepalive 64;", ""),
+            Balancer::Nginx => code_block(PAGE, "nginx").to_owned(),
+            Balancer::Haproxy => code_block(PAGE, "haproxy").to_owned(),
+            Balancer::Unpooled => replace(code_block(PAGE, "nginx"), "keepalive 64;", ""),
             Balancer::Shared => {
-                let text = replace(code_block("haproxy"), " send-proxy-v2", "");
+                let text = replace(code_block(PAGE, "haproxy"), " send-proxy-v2", "");
                 replace(&text, "\nbackend proxies\n", "\nbackend proxies\n    http-reuse always\n")
             }
         }
@@ -89,8 +88,7 @@ struct Running {
     name: String,
     plain: SocketAddr,
     tls: SocketAddr,
-    child: Child,
-    log: PathBuf,
+    _process: BalancerProcess,
 }
 
 impl Running {
@@ -113,26 +111,8 @@ impl Running {
             Balancer::Nginx | Balancer::Unpooled => nginx(&text, &base),
             Balancer::Haproxy | Balancer::Shared => haproxy(&text, &base),
         };
-        let log = base.with_extension("log");
-        let running = Running { name, plain, tls, child: spawn_with_log(&mut command, &log), log };
-
-        until("a load balancer to listen", || {
-            assert!(Process(running.child.id()).is_running(), "{command:?} ended");
-            [plain, tls].iter().all(|address| TcpStream::connect(address).is_ok())
-        });
-        running
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // SIGKILL would leave nginx's workers running.
-        Process(self.child.id()).signal(Signal::TERM);
-        let _ = self.child.wait();
-
-        if std::thread::panicking() {
-            eprintln!("--- log of {}:\n{}", self.name, fs::read_to_string(&self.log).unwrap_or_default());
-        }
+        let _process = BalancerProcess::start(&mut command, &base, &[plain, tls]);
+        Running { name, plain, tls, _process }
     }
 }
 
@@ -153,17 +133,6 @@ fn nginx(configuration: &str, base: &Path) -> Command {
     command
 }
 
-/// Prepares HAProxy. The path of its file begins with `base`.
-fn haproxy(configuration: &str, base: &Path) -> Command {
-    let file = base.with_extension("cfg");
-    fs::write(&file, configuration).unwrap();
-
-    // Without a limit on connections, HAProxy sizes its tables by the limit on open files, which can take gigabytes.
-    let mut command = tool("haproxy");
-    command.args(["-n", "2000", "-f"]).arg(file);
-    command
-}
-
 fn create_certificate(dir: &Path) {
     let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
                    -addext subjectAltName=IP:127.0.0.1 -keyout mq.key -out mq.crt";
@@ -171,15 +140,4 @@ fn create_certificate(dir: &Path) {
 
     let parts = ["mq.crt", "mq.key"].map(|name| fs::read(dir.join(name)).unwrap());
     fs::write(dir.join("mq.pem"), parts.concat()).unwrap();
-}
-
-fn code_block(language: &str) -> &'static str {
-    let (_, rest) = PAGE.split_once(&format!("```{language}\n")).expect("the manual has this block");
-    rest.split_once("```").expect("a code block ends").0
-}
-
-/// Replaces text that must be present, so that an edit of the manual cannot silently change what is tested.
-fn replace(text: &str, from: &str, to: &str) -> String {
-    assert!(text.contains(from), "the manual's configuration has no {from:?}; update this fixture");
-    text.replace(from, to)
 }

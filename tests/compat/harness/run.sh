@@ -4,7 +4,7 @@ set -euo pipefail
 [ -z "${ACCEPTANCE_TMP:-}" ] || mkdir -p "$ACCEPTANCE_TMP"
 work=$(mktemp -d -p "${ACCEPTANCE_TMP:-${TMPDIR:-/tmp}}" gantry-checks-XXXXXX)
 trap '[ -n "${ACCEPTANCE_TMP:-}" ] || [ $status != 0 ] || rm -rf "$work"' EXIT
-status=0 list='' selftest='' args=()
+status=0 list='' selftest='' args=() launcher=()
 jvm=(-Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Duser.home="$work/home" -Drocketmq.client.localOffsetStoreDir="$work/offsets"
   -Drocketmq.client.logRoot="$work/logs" -Drocketmq.client.logLevel=ERROR -Drocketmq.log.root="$work/logs")
 
@@ -38,7 +38,7 @@ checks() {
   local mode modes=('')
   [ -z "$selftest" ] || modes=(error routed yes)
   for mode in "${modes[@]}"; do
-    java "${jvm[@]}" -cp "$1/classes:$1/lib/*" acceptance.Main "${args[@]}" "${@:2}" ${mode:+--self-test "$mode"} 2>> "$work/stderr" |
+    "${launcher[@]}" java "${jvm[@]}" -cp "$1/classes:$1/lib/*" acceptance.Main "${args[@]}" "${@:2}" ${mode:+--self-test "$mode"} 2>> "$work/stderr" |
       tee -a "$work/stdout" | sed -u '/^[0-9]* passed, [0-9]* failed$/d' || { status=1; tail -n 5 "$work/stderr" >&2; }
   done
 }

@@ -165,7 +165,7 @@ impl<'a> Events<'a> {
         true
     }
 
-    fn announce(&mut self, text: &str) {
+    pub fn announce(&mut self, text: &str) {
         println!("{:4} s: {text}", self.elapsed().as_secs());
         self.workload.record_event(text);
     }

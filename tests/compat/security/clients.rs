@@ -11,8 +11,8 @@ use tests::cluster::Cluster;
 use tests::command::script;
 use tests::options::Options;
 
-const USER: &str = "acceptance-admin";
-const PASSWORD: &str = "acceptance-secret";
+pub const USER: &str = "acceptance-admin";
+pub const PASSWORD: &str = "acceptance-secret";
 /// Runs group `acl` against a cluster that only reports ACL violations, where each of its checks must fail.
 const OPEN: &str = "open";
 
@@ -29,7 +29,7 @@ const QUICK: [[&str; 3]; 4] = [
 #[test]
 fn apache_clients_are_authenticated_and_authorized() {
     let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
-    write_secrets(dir.path());
+    let secrets = write_secrets(dir.path());
     let client = var("SECURITY_VERSION").unwrap_or_else(|_| "both".to_owned());
     let (chosen, only) = (var("SECURITY_GROUPS"), var("SECURITY_ONLY").unwrap_or_default());
     let all = GROUPS.map(|group| [group, client.as_str(), only.as_str()]);
@@ -38,13 +38,12 @@ fn apache_clients_are_authenticated_and_authorized() {
         Ok("all") => all.into(),
         Ok(groups) => groups.split(',').map(|group| [group, &client, &only]).collect(),
     };
-    runs.retain(|run| !passes(dir.path(), *run));
+    runs.retain(|run| !passes(dir.path(), &secrets, *run));
     assert!(runs.is_empty(), "failed: {runs:?}");
 }
 
-fn passes(dir: &Path, [group, client, only]: [&str; 3]) -> bool {
-    let secrets = ["mine", "admin"].map(|name| format!("--secret={name}={}", dir.join(name).display()));
-    let mut cluster = Cluster::with_arguments(&manifest(group), &secrets);
+fn passes(dir: &Path, secrets: &[String], [group, client, only]: [&str; 3]) -> bool {
+    let mut cluster = Cluster::with_arguments(&manifest(group), secrets);
     let results = dir.join("results.json");
     let mut run = script("compat/security/run");
     run.args(["--namesrv", &cluster.name_server(0), "--client", client])
@@ -100,8 +99,9 @@ fn manifest(group: &str) -> String {
     options.manifest("security") + &access
 }
 
-/// The Secret `mine` links to the files that the checks replace.
-fn write_secrets(dir: &Path) {
+/// Writes the Secrets `admin` and `mine`, and returns the arguments with which `gantry up` reads them. `mine` links to the
+/// files that the checks replace.
+pub fn write_secrets(dir: &Path) -> [String; 2] {
     assert!(script("compat/security/certs").arg(dir).status().unwrap().success(), "is openssl installed?");
     ["mine", "admin"].iter().for_each(|name| fs::create_dir(dir.join(name)).unwrap());
     for (key, file) in [("tls.crt", "server.pem"), ("tls.key", "server.key"), ("ca.crt", "trust-client.pem")]
@@ -110,4 +110,6 @@ fn write_secrets(dir: &Path) {
     }
     fs::write(dir.join("admin/username"), USER).unwrap();
     fs::write(dir.join("admin/password"), PASSWORD).unwrap();
+
+    ["mine", "admin"].map(|name| format!("--secret={name}={}", dir.join(name).display()))
 }

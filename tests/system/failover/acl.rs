@@ -2,6 +2,7 @@
 //! and modes and secrets change member by member without an outage.
 
 mod quotas;
+mod remoting_port;
 
 use std::fs;
 use std::path::Path;

@@ -212,13 +212,13 @@ fn quotas_survive_a_failover() {
     assert_rejected(&second, ResponseCode::SYSTEM_BUSY, "sendBytesPerSecond=1");
 }
 
-fn start() -> AclFixture {
+pub(super) fn start() -> AclFixture {
     let fixture = AclFixture::start("enforce", Setup { members: 2, ..Setup::with_long_timeouts() });
     expect(SUCCESS, || send(&mut connect(&fixture.master(), Some(&tester())), 1000));
     fixture
 }
 
-fn tenant(fixture: &AclFixture, name: &str, quotas: Value) -> Credentials {
+pub(super) fn tenant(fixture: &AclFixture, name: &str, quotas: Value) -> Credentials {
     let user = fixture.add_user(name, &[("Topic:*", "All"), ("Group:*", "All")]);
     fixture.change(Code::UPDATE_USER, name, &json!({ "quotas": quotas }));
     for broker in fixture.group.brokers() {
@@ -253,7 +253,7 @@ fn pop(connection: &mut Connection) -> Response {
 }
 
 #[track_caller]
-fn assert_rejected(response: &Response, code: ResponseCode, quota: &str) {
+pub(super) fn assert_rejected(response: &Response, code: ResponseCode, quota: &str) {
     assert!(response.code == code && response.remark.contains(quota), "{response:?}");
     assert_eq!(response.field("gantryReason") == "RateQuota", quota.contains("PerSecond"), "{response:?}");
 }

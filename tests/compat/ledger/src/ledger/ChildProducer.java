@@ -34,7 +34,7 @@ final class ChildProducer implements Sender.Call {
         List<String> command = new ArrayList<>();
         command.add(System.getProperty("java.home") + "/bin/java");
         command.addAll(ManagementFactory.getRuntimeMXBean().getInputArguments());
-        command.addAll(List.of("-cp", client + "/classes:" + client + "/lib/*", "Producer", addresses.nameServers(), topic.title));
+        command.addAll(List.of("-cp", client + "/classes:" + client + "/lib/*", "Producer", addresses.remoting(), topic.title));
         return new ChildProducer(command);
     }
 

@@ -42,7 +42,7 @@ record RemotingConsumers(Addresses addresses) {
 
     Tasks.Task litePull(ConsumerGroup group) throws MQClientException {
         DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group.name);
-        consumer.setNamesrvAddr(addresses.nameServers());
+        consumer.setNamesrvAddr(addresses.remoting());
         consumer.subscribe(group.topic.title, "*");
         consumer.start();
 
@@ -56,7 +56,7 @@ record RemotingConsumers(Addresses addresses) {
 
     private DefaultMQPushConsumer pushConsumer(ConsumerGroup group) throws MQClientException {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group.name);
-        consumer.setNamesrvAddr(addresses.nameServers());
+        consumer.setNamesrvAddr(addresses.remoting());
         consumer.setMaxReconsumeTimes(ConsumerGroup.RETRIES);
         consumer.subscribe(group.topic.title, "*");
         return consumer;

@@ -27,7 +27,7 @@ final class RemotingProducers {
         DefaultMQProducer producer = start("ledger", addresses);
 
         TransactionMQProducer transactional = new TransactionMQProducer("ledger-transactions");
-        transactional.setNamesrvAddr(addresses.nameServers());
+        transactional.setNamesrvAddr(addresses.remoting());
         transactional.setTransactionListener(new Listener());
         transactional.start();
 
@@ -41,7 +41,7 @@ final class RemotingProducers {
 
     static DefaultMQProducer start(String group, Addresses addresses) throws MQClientException {
         DefaultMQProducer producer = new DefaultMQProducer(group);
-        producer.setNamesrvAddr(addresses.nameServers());
+        producer.setNamesrvAddr(addresses.remoting());
         producer.start();
         return producer;
     }

@@ -28,7 +28,7 @@ public class Application {
     }
 
     @Component
-    @RocketMQMessageListener(topic = "remoting", consumerGroup = "remoting", selectorExpression = "paid")
+    @RocketMQMessageListener(topic = "remoting", consumerGroup = "remoting", selectorExpression = "paid", tlsEnable = "${tls.enable:false}")
     public static class Listener implements RocketMQListener<Order> {
         @Override
         public void onMessage(Order order) {

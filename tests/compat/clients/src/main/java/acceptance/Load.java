@@ -127,7 +127,12 @@ public final class Load {
     }
 
     static AclClientRPCHook signer() {
-        String[] user = System.getenv().getOrDefault("LOAD_USER", "").split(":", 2);
+        return signer("LOAD_USER");
+    }
+
+    /** Signs as the `name:secret` in an environment variable, if it is set. */
+    static AclClientRPCHook signer(String variable) {
+        String[] user = System.getenv().getOrDefault(variable, "").split(":", 2);
         return user.length < 2 ? null : new AclClientRPCHook(new SessionCredentials(user[0], user[1]));
     }
 
