@@ -18,6 +18,7 @@ import org.apache.rocketmq.client.producer.TransactionMQProducer;
 import org.apache.rocketmq.client.producer.selector.SelectMessageQueueByHash;
 import org.apache.rocketmq.client.utils.MessageUtil;
 import org.apache.rocketmq.common.message.Message;
+import org.apache.rocketmq.common.message.MessageAccessor;
 import org.apache.rocketmq.common.message.MessageExt;
 
 /** One method for each messaging feature. The features share the topic Orders, and each has its own tag and consumer group. */
@@ -49,6 +50,15 @@ public class Features {
         SendResult sent = producer.send(message);
         producer.recallMessage("Orders", sent.getRecallHandle());
         System.out.println("delayed: recalled");
+
+        message = message("delayed", "after 2 h");
+        message.setDeliverTimeMs(System.currentTimeMillis() + 7_200_000);
+        sent = producer.send(message);
+        Message cancellation = new Message("Orders", "cancel".getBytes(UTF_8));
+        cancellation.setDeliverTimeMs(message.getDeliverTimeMs());
+        MessageAccessor.putProperty(cancellation, "TIMER_DEL_UNIQKEY", sent.getMsgId());
+        producer.send(cancellation, sent.getMessageQueue());
+        System.out.println("delayed: cancelled");
     }
 
     static void ordered(DefaultMQProducer producer) throws Exception {
