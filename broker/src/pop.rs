@@ -73,6 +73,7 @@ pub struct Pop {
     pub(crate) counters: Counters,
     /// Created on first use, because the TLS settings are attached to the broker after it is built.
     name_servers: OnceLock<client::Connections>,
+    external_name_servers: OnceLock<client::Connections>,
 }
 
 /// Messages since startup that were not acknowledged in time (`revived`) or were deleted by retention while in flight

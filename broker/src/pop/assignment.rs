@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{Connections, namesrv};
+use client::{ClientOptions, Connections, namesrv};
 use protocol::bodies::assignment::{
     MessageQueueAssignment, MessageQueueAssignments, MessageRequestMode, QueryAssignment,
 };
@@ -67,14 +67,12 @@ impl LongPoll for Query {
             return false;
         }
 
-        let connections =
-            broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options())).clone();
-        let servers = broker.live.load().name_servers.clone();
+        let servers = name_servers(broker);
         let topic = self.request.topic.clone();
         let queues = self.queues.clone();
 
         self.lookup.spawn(async move {
-            let _ = queues.set(look_up(&connections, &servers, &topic).await);
+            let _ = queues.set(look_up(&servers, &topic).await);
             wake_handle.wake();
         });
         true
@@ -95,10 +93,35 @@ fn unknown() -> HandlerResult {
     HandlerResult::bytes(b"{}".to_vec())
 }
 
+struct NameServer {
+    address: String,
+    connections: Connections,
+}
+
+/// Returns the name servers in the order in which to query them. During a migration the external ones come first, because
+/// only they know the queues of both clusters.
+fn name_servers(broker: &Broker) -> Vec<NameServer> {
+    let own = broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options()));
+    // Another cluster knows neither the members' certificate nor the inner user.
+    let external =
+        broker.pop.external_name_servers.get_or_init(|| Connections::new(ClientOptions::default()));
+    let live = broker.live.load();
+
+    let first = live.external_in_effect().map(|address| (address, external));
+    let then = live.name_servers.iter().map(|address| (address, own));
+    first
+        .chain(then)
+        .map(|(address, connections)| NameServer {
+            address: address.clone(),
+            connections: connections.clone(),
+        })
+        .collect()
+}
+
 /// Returns the queue counts of a topic from the first name server that knows it.
-async fn look_up(connections: &Connections, servers: &[String], topic: &str) -> Option<Vec<QueueData>> {
-    for server in servers {
-        let route = async { namesrv::topic_route(&connections.to(server).await.ok()?, topic).await.ok() };
+async fn look_up(servers: &[NameServer], topic: &str) -> Option<Vec<QueueData>> {
+    for NameServer { address, connections } in servers {
+        let route = async { namesrv::topic_route(&connections.to(address).await.ok()?, topic).await.ok() };
         if let Ok(Some(route)) = tokio::time::timeout(LOOKUP_TIMEOUT / servers.len() as u32, route).await {
             return Some(route.queue_datas);
         }

@@ -9,8 +9,26 @@ use serde_json::json;
 use testkit::wait::until_within;
 use tests::connection::Connection;
 
-use super::pair::{Pair, commit, send};
+use super::pair::{Pair, call, commit, send};
 use crate::migrate::TIMEOUT;
+
+#[test]
+fn brokers_of_both_clusters_assign_the_queues_of_both() {
+    let pair = Pair::start();
+    pair.create_topic("jobs", 1, &[pair.old.broker(0)]);
+    pair.run("join --unordered jobs");
+    let query =
+        json!({ "clientId": "c", "consumerGroup": "job", "messageModel": "BROADCASTING", "topic": "jobs" });
+
+    for broker in [pair.old.broker(0), pair.new.broker(0)] {
+        until_within("the queues of three broker groups", TIMEOUT, || {
+            let body = call(&broker, RequestCode::QUERY_ASSIGNMENT, &[], &query.to_string());
+            let assigned = String::from_utf8(body).unwrap();
+            let groups = ["old-broker-0", "new-broker-0", "new-broker-1"];
+            groups.iter().all(|group| assigned.contains(group)).then_some(()).ok_or(assigned)
+        });
+    }
+}
 
 #[test]
 fn a_consumer_that_assigns_its_own_queues_holds_the_join() {
