@@ -9,6 +9,7 @@
 //! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `moves.rs`, `finish.rs`, `status.rs` | the decisions of the stages, without I/O; `cases.rs` has their tests |
 //! | `ordered.rs`, `held.rs`, `queues.rs` | which topics count as ordered, how they are reported, and where their queues go |
 //! | `discovery.rs`, `acl.rs` | whether consumers reach the other cluster, and whether it admits the same users |
+//! | `early_sends.rs` | whether producers were paused while a topic moved back |
 //! | `record.rs` | what a stage stores for later ones |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
 //! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
@@ -22,6 +23,7 @@ mod copy;
 mod declare;
 mod discovery;
 mod drain;
+mod early_sends;
 mod finish;
 mod held;
 mod join;
@@ -46,9 +48,10 @@ use client::Connections;
 use crate::credentials::Login;
 use crate::{target, time};
 use declare::Manifest;
+use early_sends::EarlySends;
 use observe::{Observer, OldCluster};
 use runner::Runner;
-use snapshot::{Registration, Side, StageOptions};
+use snapshot::{Registration, Side, Snapshot, StageOptions};
 
 /// Replaces a running RocketMQ cluster with this one, without changing its clients.
 ///
@@ -174,15 +177,22 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             }
         }
         Stage::Drain { .. } => match moves_from {
-            Some(from) => {
-                runner
-                    .run(&[Side::Old, Side::New], |snapshot, options| moves::decide(snapshot, options, from))
-                    .await
-            }
+            Some(from) => move_ordered(&mut runner, from).await,
             None => runner.run(&[Side::Old], drain::decide).await,
         },
         Stage::Finish => runner.run(&[Side::Old, Side::New], finish::decide).await,
     }
+}
+
+async fn move_ordered(runner: &mut Runner, from: Side) -> anyhow::Result<()> {
+    let mut early_sends = EarlySends::default();
+    let decide = |snapshot: &Snapshot, options: &StageOptions| {
+        let step = moves::decide(snapshot, options, from);
+        // The new brokers reject early sends.
+        if from == Side::Old { step } else { early_sends.on_step(snapshot, options, step) }
+    };
+
+    runner.run(&[Side::Old, Side::New], decide).await
 }
 
 impl Arguments {

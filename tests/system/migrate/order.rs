@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
+use std::thread;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
@@ -121,4 +122,21 @@ fn an_ordered_topic_on_both_clusters_stops_the_drain_until_it_has_moved() {
     pair.run("drain --ordered orders");
     pair.assert_write_queues("orders", &[("new-broker-1", 2)]);
     pair.run("drain");
+}
+
+#[test]
+fn a_move_back_reports_a_producer_that_was_not_paused() {
+    let pair = Pair::start();
+    pair.create_topic("orders", 2, &[pair.old.broker(0), pair.old.broker(1)]);
+    pair.run("join --ordered orders");
+    pair.run("drain --ordered orders");
+
+    // The producer repeats its send until the first old group is writable.
+    let printed = thread::scope(|scope| {
+        scope.spawn(|| send(&pair.old.broker(0), "orders", 1));
+        pair.fail("drain --undo --ordered orders --route-time 5s")
+    });
+
+    assert!(printed.contains("had the complete route: 1 of topic orders"), "{printed}");
+    pair.assert_write_queues("orders", &[("old-broker-0", 2), ("old-broker-1", 2)]);
 }

@@ -11,6 +11,7 @@ use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
+use super::early_sends::EarlySends;
 use super::snapshot::Side::{New, Old};
 use super::snapshot::{
     Consumer, EXTERNAL, Group, NameServer, PERMISSION, Registration, Side, Snapshot, StageOptions,
@@ -560,6 +561,32 @@ fn a_topic_with_a_fixed_queue_list_moves_back_without_it() {
     let portable = TopicConfig { read_queue_nums: 16, ..at(4, 6).group(Old).topics["T"].clone() };
     let create = Change::Queues(portable).on(Old, &fixture.snapshot.old[0]);
     assert_eq!(moves::decide(&fixture.snapshot, &fixture.options, New), Step::Apply(vec![create]));
+}
+
+#[test]
+fn a_move_back_fails_if_a_producer_may_have_used_part_of_the_route() {
+    let on_one_group = |perm| moving(perm, 4);
+    let on_two_groups = |perm| {
+        let queues = QueueData { broker_name: "old2".into(), perm, ..QueueData::default() };
+        let fixture = moving(perm, 4).write_queues(New, 32).second_group(Old, perm);
+        fixture.with(|w| w.snapshot.name_servers[0].routes.get_mut("T").unwrap().queue_datas.push(queues))
+    };
+    let send = |fixture: Fixture| fixture.with(|w| w.backlog(Old).ends.insert(("T".into(), 1), 2));
+    let expect_after = |mut first: Fixture, last: Fixture, expected: &str| {
+        first.store();
+        let decide = |snapshot: &Snapshot, options: &StageOptions| {
+            let mut early_sends = EarlySends::default();
+            early_sends.on_step(&first.snapshot, options, moves::decide(&first.snapshot, options, New));
+            early_sends.on_step(snapshot, options, moves::decide(snapshot, options, New))
+        };
+        expect(decide, [(last, expected)]);
+    };
+
+    expect_after(on_two_groups(4), send(on_two_groups(6)), "60s, refuse…2 of topic T…");
+    expect_after(on_two_groups(4), on_two_groups(6), "60s, done…");
+    expect_after(on_one_group(4), send(on_one_group(6)), "60s, done…");
+    // The command is repeated after the producers have resumed.
+    expect_after(on_two_groups(6), send(on_two_groups(6)), "60s, done…");
 }
 
 #[test]

@@ -40,7 +40,7 @@ impl Runner {
     pub async fn run(
         &mut self,
         counted: &[Side],
-        decide: impl Fn(&Snapshot, &StageOptions) -> Step,
+        mut decide: impl FnMut(&Snapshot, &StageOptions) -> Step,
     ) -> anyhow::Result<()> {
         let pause = (self.options.route_time / 5).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
         let (mut stopwatch, mut last_line, start) = (Stopwatch::default(), String::new(), Instant::now());
