@@ -40,7 +40,9 @@ spec:
             properties:
               cleanupPolicy:
                 default: Delete
-                description: How old messages are removed. `Compaction` is not supported yet.
+                description: >-
+                  How old messages are removed. `Compaction` is not supported; use a longer
+                  retention instead.
                 enum:
                 - Delete
                 - Compaction
@@ -174,7 +176,7 @@ spec:
               rule: self.writeQueues <= self.readQueues
             - message: placement.groups is required with type Groups, and not allowed with type All
               rule: (self.placement.type == 'Groups') == (size(self.placement.groups) > 0)
-            - message: cleanupPolicy Compaction is not supported yet; remove it
+            - message: cleanupPolicy Compaction is not supported; remove it, and use a longer retention
               rule: self.cleanupPolicy == 'Delete'
           status:
             default:

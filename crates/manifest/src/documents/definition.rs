@@ -18,7 +18,8 @@ pub(super) const UNREAD_QUEUES: &str =
     "writeQueues must not exceed readQueues, or messages go to queues that no consumer reads";
 pub(super) const PLACEMENT: &str =
     "placement.groups is required with type Groups, and not allowed with type All";
-pub(super) const COMPACTION: &str = "cleanupPolicy Compaction is not supported yet; remove it";
+pub(super) const COMPACTION: &str =
+    "cleanupPolicy Compaction is not supported; remove it, and use a longer retention";
 pub(super) const ONE_PASSWORD: &str = "password takes either secretRef or generate";
 
 static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| Kind::ALL.map(build));

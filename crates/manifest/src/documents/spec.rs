@@ -77,7 +77,7 @@ pub struct TopicSpec {
     pub permission: Permission,
     /// The broker groups that store the topic's messages.
     pub placement: Placement,
-    /// How old messages are removed. `Compaction` is not supported yet.
+    /// How old messages are removed. `Compaction` is not supported; use a longer retention instead.
     pub cleanup_policy: CleanupPolicy,
     /// How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days.
     /// Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`.
