@@ -46,6 +46,8 @@ pub struct Connection {
     /// How many of the calls are not long polls.
     working_calls: usize,
     has_oneway_sends: bool,
+    /// When the last one-way request of any kind was queued.
+    last_oneway_at: Option<Instant>,
 }
 
 struct Call {
@@ -71,6 +73,7 @@ impl Connection {
             calls: Slab::new(),
             working_calls: 0,
             has_oneway_sends: false,
+            last_oneway_at: None,
         })
     }
 
@@ -79,6 +82,7 @@ impl Connection {
         if !recipient.awaits_response() {
             self.has_oneway_sends |=
                 matches!(request.code(), RequestCode::SEND_MESSAGE | RequestCode::SEND_MESSAGE_V2);
+            self.last_oneway_at = Some(Instant::now());
             return pass_on(request, -1, self.link.queue());
         }
 
@@ -147,9 +151,11 @@ impl Connection {
         self.working_calls > 0 || self.has_unsent()
     }
 
-    /// Returns whether the master has finished everything but long polls. It never reports that for a one-way send.
-    pub fn is_settled(&self) -> bool {
-        !self.is_working() && !self.has_oneway_sends
+    /// Returns whether the master has finished everything but long polls. It never reports that for a one-way request. So
+    /// a commit or an unlock counts as unfinished for the grace period, and a send, which must not be overtaken, for ever.
+    pub fn is_settled(&self, now: Instant, grace_period: Duration) -> bool {
+        let has_recent_oneway = self.last_oneway_at.is_some_and(|at| now < at + grace_period);
+        !self.is_working() && !self.has_oneway_sends && !has_recent_oneway
     }
 
     pub fn has_unsent(&self) -> bool {

@@ -245,7 +245,7 @@ impl Upstream {
         }
 
         if let State::Closing(connection, at) = &self.state
-            && (now >= *at || connection.is_settled())
+            && (now >= *at || connection.is_settled(now, RESPONSE_GRACE_PERIOD))
         {
             self.close(responder, out);
         }

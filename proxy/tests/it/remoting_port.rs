@@ -150,26 +150,31 @@ async fn new_master_gets_no_send_before_the_earlier_ones_have_ended() {
 }
 
 #[tokio::test]
-async fn old_master_has_a_second_to_pass_on_its_one_way_sends() {
+async fn old_master_has_a_second_to_pass_on_its_one_way_requests() {
+    assert_grace_period(SEND, "n").await;
+    assert_grace_period(Code::UPDATE_CONSUMER_OFFSET, "bname").await;
+}
+
+async fn assert_grace_period(code: Code, group_field: &str) {
     let mut fixture = start().await;
     let mut successor = ScriptedServer::start(fixture.canned.clone()).await;
     let mut client = Client::connect(&fixture, VERSION).await;
-    let oneway = client.head(SEND).oneway();
+    let oneway = client.head(code).oneway();
 
     let mut last_to_old_master = Instant::now();
-    client.write(&oneway, &Fields(&[("n", "a")]), "").await;
-    fixture.one.expect(SEND).await;
+    client.write(&oneway, &Fields(&[(group_field, "a")]), "").await;
+    fixture.one.expect(code).await;
 
     fixture.set_masters(&[("a", &successor), ("b", &fixture.two)]);
     loop {
         let written_at = Instant::now();
-        client.write(&oneway, &Fields(&[("n", "a")]), "").await;
+        client.write(&oneway, &Fields(&[(group_field, "a")]), "").await;
         tokio::select! {
-            _ = fixture.one.expect(SEND) => last_to_old_master = written_at,
-            _ = successor.expect(SEND) => break,
+            _ = fixture.one.expect(code) => last_to_old_master = written_at,
+            _ = successor.expect(code) => break,
         }
     }
-    assert!(last_to_old_master.elapsed() >= Duration::from_secs(1));
+    assert!(last_to_old_master.elapsed() >= Duration::from_secs(1), "{}", code.name());
 }
 
 #[tokio::test]
