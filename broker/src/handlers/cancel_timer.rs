@@ -80,8 +80,10 @@ fn read<'r>(broker: &Broker, request: &'r SendMessage<'_>) -> Result<Cancellatio
 /// Returns the last recall, whose acknowledgement covers the others. There are several if a producer has repeated the
 /// send of a timer with a relative delay.
 fn recall_all(broker: &Broker, cancellation: &Cancellation<'_>) -> Result<Recall, ResponseError> {
+    let times = cancellation.find_timers(&broker.store)?.ok_or_else(|| too_common(cancellation))?;
+
     let mut last = None;
-    for due_ms in cancellation.find_timers(&broker.store)? {
+    for due_ms in times {
         let handle = RecallHandle {
             topic: cancellation.topic.to_owned(),
             broker_name: broker.config.name.clone(),
@@ -106,6 +108,13 @@ fn not_found(broker: &Broker, cancellation: &Cancellation<'_>) -> ResponseError 
         "no timer was cancelled: {} has no timer {key:.200} of topic {topic} in the second of {due_ms}; send \
          TIMER_DEL_UNIQKEY with the timer's delivery time to the queue in the timer's send result",
         broker.config.name
+    ))
+}
+
+fn too_common(cancellation: &Cancellation<'_>) -> ResponseError {
+    illegal(&format!(
+        "{:.200} is the key of too many timers and recalls, so none was cancelled: give each timer its own message id",
+        cancellation.key
     ))
 }
 

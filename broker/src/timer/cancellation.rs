@@ -1,7 +1,7 @@
 //! Finds the timers that a message with `TIMER_DEL_UNIQKEY` names. It uses the key index, because reading all timers of
 //! a busy second would take too long.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, HashSet};
 
 use protocol::message::Record;
@@ -15,6 +15,12 @@ use crate::schedule::pending;
 /// Java's default `timerPrecisionMs`. Its broker applies a cancellation to all timers of the same slot, so applications
 /// need not repeat the exact time.
 const SLOT_MS: i64 = 1_000;
+
+/// How many records with its key a cancellation reads, including earlier recalls, and the size of their bodies.
+const MAX_SEARCHED_RECORDS: usize = 256;
+const MAX_SEARCHED_BYTES: usize = 64 << 20;
+/// How many recalls one cancellation stores. A producer's retries of one timer need three.
+const MAX_RECALLS: usize = 16;
 
 /// A producer's request to cancel a timer.
 pub struct Cancellation<'a> {
@@ -32,28 +38,38 @@ impl Cancellation<'_> {
         record::recalled_id(self.topic, self.key)
     }
 
-    /// Returns the delivery times of the matching timers in the log. Blocks on disk I/O.
+    /// Returns the delivery times of the matching timers in the log, or `None` if too many records have the key.
+    /// Blocks on disk I/O.
     ///
     /// # Errors
     /// The index or a record cannot be read.
-    pub fn find_timers(&self, store: &Store) -> Result<BTreeSet<i64>, ReadError> {
+    pub fn find_timers(&self, store: &Store) -> Result<Option<BTreeSet<i64>>, ReadError> {
         let search = KeySearch {
             topics: &HashSet::from([TIMER_TOPIC]),
             key: self.id(),
             segments_from: 0,
             before: u64::MAX,
-            max_records: usize::MAX,
+            max_records: 1,
             max_bytes: usize::MAX,
             deadline: None,
         };
 
-        // No record is accepted, so that the search keeps no bodies.
+        // Only a record beyond a bound is accepted, which ends the search. So it keeps no other bodies.
         let times = RefCell::new(BTreeSet::new());
-        store.search_key(&search, |record| {
-            times.borrow_mut().extend(self.time_if_matching(record));
-            false
+        let records = Cell::new(0);
+        let bytes = Cell::new(0);
+        let excess = store.search_key(&search, |record| {
+            let mut times = times.borrow_mut();
+            times.extend(self.time_if_matching(record));
+            records.update(|count| count + 1);
+            bytes.update(|size| size + record.body.len());
+
+            times.len() > MAX_RECALLS
+                || records.get() > MAX_SEARCHED_RECORDS
+                || bytes.get() > MAX_SEARCHED_BYTES
         })?;
-        Ok(times.into_inner())
+
+        Ok(excess.records.is_empty().then(|| times.into_inner()))
     }
 
     fn time_if_matching(&self, record: &Record<'_>) -> Option<i64> {

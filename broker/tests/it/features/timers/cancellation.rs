@@ -68,6 +68,22 @@ fn a_cancellation_covers_the_second_of_its_time_and_no_other() {
 }
 
 #[test]
+fn cancellations_of_one_key_store_a_bounded_number_of_recalls() {
+    let scenario = Scenario::begin(|_| ());
+    (0..17).for_each(|early| _ = scenario.timer(1, DUE - early));
+    scenario.timer(2, DUE);
+    let written = scenario.broker.store.written();
+
+    let response = scenario.cancel("A", "00000001", DUE);
+    assert_eq!(response.code, ResponseCode::MESSAGE_ILLEGAL);
+    assert!(response.remark.contains("00000001 is the key of too many"), "{}", response.remark);
+    assert_eq!(scenario.broker.store.written(), written);
+
+    let accepted = (0..300).take_while(|_| scenario.cancel("A", "00000002", DUE).is_ok());
+    assert_eq!(accepted.count(), 256);
+}
+
+#[test]
 fn a_timer_whose_time_a_java_master_has_rounded_is_cancelled() {
     let scenario = Scenario::begin(|_| ());
     let rounded = DUE - 1_000;
