@@ -236,7 +236,13 @@ fn count(mut snapshot: Snapshot, scope: Scope<'_>) -> Backlog {
     let awaited = std::mem::replace(&mut snapshot.without_readers, without_group.clone());
     let is_counted = |unread: &Unread| {
         let is_expired = without_group.contains(&unread.topic) && !awaited.contains(&unread.topic);
-        !is_expired && !unread.group.iter().chain([&unread.topic]).any(|name| without.contains(name))
+        // A selected topic often shares its name with one of its consumer groups, and the others still need their order.
+        let names_a_group = topics.contains(&unread.topic) && snapshot.groups.contains(&unread.topic);
+        let is_excluded = match &unread.group {
+            Some(group) => without.contains(group) || (without.contains(&unread.topic) && !names_a_group),
+            None => without.contains(&unread.topic),
+        };
+        !is_expired && !is_excluded
     };
     (backlog.unread, backlog.left_behind) = list_unread(&snapshot).into_iter().partition(is_counted);
 
@@ -295,6 +301,22 @@ mod tests {
                 "{topics} - {without}"
             );
         }
+    }
+
+    #[test]
+    fn excluding_a_group_with_the_name_of_a_selected_topic_keeps_its_other_readers() {
+        let orders = BTreeSet::from(["orders".to_owned()]);
+        let mut snapshot =
+            Snapshot { groups: ["billing", "orders"].map(str::to_owned).into(), ..Snapshot::default() };
+        let queues = [(0, Bounds { min: 0, max: 1 })].into();
+        snapshot.topics.insert("orders".to_owned(), Topic { ordered: false, queues });
+        snapshot.add_reader("orders", "billing");
+        snapshot.add_reader("orders", "orders");
+
+        let counted = count(snapshot, Scope { topics: &orders, without: &orders, max_lag: None });
+
+        let readers = Vec::from_iter(counted.unread.iter().map(|unread| unread.group.as_deref()));
+        assert_eq!(readers, [Some("billing")]);
     }
 
     #[test]
