@@ -9,7 +9,7 @@
 //! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `moves.rs`, `finish.rs`, `status.rs` | the decisions of the stages, without I/O; `cases.rs` has their tests |
 //! | `ordered.rs`, `held.rs`, `queues.rs` | which topics count as ordered, how they are reported, and where their queues go |
 //! | `discovery.rs`, `acl.rs` | whether consumers reach the other cluster, and whether it admits the same users |
-//! | `early_sends.rs` | whether producers were paused while a topic moved back |
+//! | `early_sends.rs` | whether producers were paused while a topic moved |
 //! | `record.rs` | what a stage stores for later ones |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
 //! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
@@ -185,11 +185,9 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 async fn move_ordered(runner: &mut Runner, from: Side) -> anyhow::Result<()> {
-    let mut early_sends = EarlySends::default();
+    let mut early_sends = EarlySends::new(from.other());
     let decide = |snapshot: &Snapshot, options: &StageOptions| {
-        let step = moves::decide(snapshot, options, from);
-        // The new brokers reject early sends.
-        if from == Side::Old { step } else { early_sends.on_step(snapshot, options, step) }
+        early_sends.on_step(snapshot, options, moves::decide(snapshot, options, from))
     };
 
     runner.run(&[Side::Old, Side::New], decide).await

@@ -564,29 +564,45 @@ fn a_topic_with_a_fixed_queue_list_moves_back_without_it() {
 }
 
 #[test]
-fn a_move_back_fails_if_a_producer_may_have_used_part_of_the_route() {
-    let on_one_group = |perm| moving(perm, 4);
-    let on_two_groups = |perm| {
-        let queues = QueueData { broker_name: "old2".into(), perm, ..QueueData::default() };
-        let fixture = moving(perm, 4).write_queues(New, 32).second_group(Old, perm);
+fn a_move_fails_if_a_producer_may_have_used_part_of_the_route() {
+    let route = |fixture: Fixture, group: &str, perm| {
+        let queues = QueueData { broker_name: group.into(), perm, ..QueueData::default() };
         fixture.with(|w| w.snapshot.name_servers[0].routes.get_mut("T").unwrap().queue_datas.push(queues))
     };
-    let send = |fixture: Fixture| fixture.with(|w| w.backlog(Old).ends.insert(("T".into(), 1), 2));
-    let expect_after = |mut first: Fixture, last: Fixture, expected: &str| {
-        first.store();
-        let decide = |snapshot: &Snapshot, options: &StageOptions| {
-            let mut early_sends = EarlySends::default();
-            early_sends.on_step(&first.snapshot, options, moves::decide(&first.snapshot, options, New));
-            early_sends.on_step(snapshot, options, moves::decide(snapshot, options, New))
-        };
-        expect(decide, [(last, expected)]);
+    let back = |perm| route(moving(perm, 4).write_queues(New, 32).second_group(Old, perm), "old2", perm);
+    let forward = |first, second| {
+        route(moving(4, first).write_queues(Old, 32).second_group(New, second), "new2", second)
     };
 
-    expect_after(on_two_groups(4), send(on_two_groups(6)), "60s, refuse…2 of topic T…");
-    expect_after(on_two_groups(4), on_two_groups(6), "60s, done…");
-    expect_after(on_one_group(4), send(on_one_group(6)), "60s, done…");
-    // The command is repeated after the producers have resumed.
-    expect_after(on_two_groups(6), send(on_two_groups(6)), "60s, done…");
+    let failure = "60s, refuse…2 of topic T";
+    let cases = [
+        (Old, back(4), back(6), 2, failure),
+        (Old, back(4), back(6), 0, "60s, done…"),
+        (Old, moving(4, 4), moving(6, 4), 2, "60s, done…"),
+        // The command is repeated after the producers have resumed.
+        (Old, back(6), back(6), 2, "60s, done…"),
+        (New, forward(4, 4), forward(6, 6), 2, "60s, done…"),
+        (New, forward(6, 4), forward(6, 6), 2, failure),
+    ];
+    for (target, first, mut last, arrived, expected) in cases {
+        last.backlog(target).ends.insert(("T".into(), 1), arrived);
+        let decide = |snapshot: &Snapshot, options: &StageOptions| {
+            let mut early_sends = EarlySends::new(target);
+            early_sends.on_step(&first.snapshot, options, Step::Wait(String::new()));
+            early_sends.on_step(snapshot, options, moves::decide(snapshot, options, target.other()))
+        };
+        expect(decide, [(last, expected)]);
+    }
+}
+
+#[test]
+fn no_later_stage_succeeds_after_an_interrupted_move() {
+    let refusal = "refuse…T: its move is not complete";
+    let half_open = || moving(4, 6).second_group(New, 4);
+
+    expect(drain::decide, [(moving(4, 4), refusal), (half_open(), refusal)]);
+    expect(finish::decide, [(moving(4, 4).set(Old, PERMISSION, "4"), refusal)]);
+    expect(join::decide_undo, [(moving(4, 4), refusal)]);
 }
 
 #[test]
@@ -647,6 +663,7 @@ fn an_ordered_topic_is_never_writable_on_both_sides() {
                 "quiet 60s, wait…transaction",
             ),
             (at(4, 4).with(add_group), open),
+            (at(4, 4).unread(New), "quiet 60s, wait new holds 2…"),
             (at(4, 6).listed(New, "new:16").with(settle), "60s, new:1 set the fixed queue list of T"),
             (at(4, 6).listed(New, "new:16"), "60s, done…Resume the producers"),
         ],

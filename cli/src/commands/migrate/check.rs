@@ -29,7 +29,7 @@ pub struct Unsupported {
     remedy: &'static str,
 }
 
-const REMOTING_PORT_REMEDY: &str = "deploy spec.proxy, and point these clients at its port 8080, which serves Java clients \
+const REMOTING_PORT_REMEDY: &str = "deploy spec.proxy. After finish, point these clients at its port 8080, which serves Java clients \
     from 4.9.5 on, except 5.0.0. To expose that port, set proxy.remoting.service.type";
 const NAME_SERVERS: &str = "namesrvAddr";
 const CONFIG: &str = "spec.brokers.config";

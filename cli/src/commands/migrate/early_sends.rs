@@ -1,24 +1,35 @@
-//! Detects producers that were not paused while a topic moved back. Java brokers accept sends as soon as their own group
-//! is writable, so such a producer can fetch a route with only some of the queues. No I/O.
+//! Detects producers that were not paused during a move, and may have fetched a route with only some of the queues. Java
+//! brokers accept sends as soon as their own group is writable. The new brokers reject them, but not for as long as an
+//! interrupted move can leave them partly writable. No I/O.
 
 use std::collections::BTreeMap;
 
 use super::queues;
-use super::snapshot::{Side, Snapshot, StageOptions};
+use super::snapshot::{Group, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
 
-/// Watches the polls of one `drain --undo --ordered`.
-#[derive(Debug, Default)]
+/// Watches the polls of one `drain --ordered`.
+#[derive(Debug)]
 pub struct EarlySends {
-    /// By topic, how many messages the old brokers had stored when they were last seen read-only.
-    stored_while_closed: BTreeMap<String, i64>,
+    target: Side,
+    /// By topic, how many messages the target had stored before the sends that are at risk.
+    stored_before: BTreeMap<String, i64>,
 }
 
 impl EarlySends {
+    pub fn new(target: Side) -> EarlySends {
+        EarlySends { target, stored_before: BTreeMap::new() }
+    }
+
     /// Returns the step, with a failure instead of its success if a message has arrived before the end of the move.
     pub fn on_step(&mut self, snapshot: &Snapshot, options: &StageOptions, step: Step) -> Step {
-        for topic in options.ordered.iter().filter(|topic| !snapshot.accepts_writes(Side::Old, topic)) {
-            self.stored_while_closed.insert(topic.clone(), count_stored(snapshot, topic));
+        for topic in options.ordered.iter().filter(|topic| snapshot.has_closed_queues(self.target, topic)) {
+            let stored = count_stored(snapshot.side(self.target), topic);
+            if snapshot.accepts_writes(self.target, topic) {
+                self.stored_before.entry(topic.clone()).or_insert(stored);
+            } else if self.target == Side::Old {
+                self.stored_before.insert(topic.clone(), stored);
+            }
         }
 
         match step {
@@ -31,10 +42,11 @@ impl EarlySends {
     }
 
     fn describe(&self, snapshot: &Snapshot) -> Option<String> {
+        let groups = snapshot.side(self.target);
         let mut early = Vec::new();
-        for (topic, before) in &self.stored_while_closed {
-            let arrived = count_stored(snapshot, topic) - before;
-            if arrived > 0 && has_several_groups(snapshot, topic) {
+        for (topic, before) in &self.stored_before {
+            let arrived = count_stored(groups, topic) - before;
+            if arrived > 0 && has_several_groups(groups, topic) {
                 early.push(format!("{arrived} of topic {topic}"));
             }
         }
@@ -50,13 +62,12 @@ impl EarlySends {
     }
 }
 
-fn count_stored(snapshot: &Snapshot, topic: &str) -> i64 {
-    let ends =
-        snapshot.old.iter().filter_map(|group| group.backlog.as_ref()).flat_map(|backlog| &backlog.ends);
+fn count_stored(groups: &[Group], topic: &str) -> i64 {
+    let ends = groups.iter().filter_map(|group| group.backlog.as_ref()).flat_map(|backlog| &backlog.ends);
     ends.filter(|((name, _), _)| name == topic).map(|(_, end)| end).sum()
 }
 
 /// The queues of one broker group enter the route together.
-fn has_several_groups(snapshot: &Snapshot, topic: &str) -> bool {
-    queues::declared(&snapshot.old, topic).iter().filter(|count| **count > 0).count() > 1
+fn has_several_groups(groups: &[Group], topic: &str) -> bool {
+    queues::declared(groups, topic).iter().filter(|count| **count > 0).count() > 1
 }

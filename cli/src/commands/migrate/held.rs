@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::ordered::{self, Reason};
 use super::snapshot::{Side, Snapshot, StageOptions};
-use super::{check, copy};
+use super::{check, copy, queues};
 use crate::output;
 
 /// The topics that must move before a side may become read-only.
@@ -25,6 +25,12 @@ impl<'a> Held<'a> {
         // Closing one side would move the keys of these.
         if snapshot.has_producers(from) {
             held.ordered = ordered::on_both_sides(snapshot, options);
+        }
+
+        for topic in reasons.keys().filter(|topic| !options.abandoned.contains(**topic)) {
+            if is_move_unfinished(snapshot, from, topic) {
+                held.ordered.insert(topic, Reason::certain("its move is not complete"));
+            }
         }
 
         for topic in copy::stranded(snapshot, from) {
@@ -102,4 +108,10 @@ impl<'a> Held<'a> {
     fn move_command(&self) -> &'static str {
         if self.from == Side::Old { "drain --ordered" } else { "drain --undo --ordered" }
     }
+}
+
+/// Returns whether a move has closed the topic on one side, and has not opened all its queues on the other.
+fn is_move_unfinished(snapshot: &Snapshot, from: Side, topic: &str) -> bool {
+    let has_queues = queues::total(&queues::declared(snapshot.side(from), topic)) > 0;
+    has_queues && !snapshot.accepts_writes(from, topic) && snapshot.has_closed_queues(from.other(), topic)
 }

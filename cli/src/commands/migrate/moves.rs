@@ -170,9 +170,16 @@ impl<'a> Move<'a> {
 
         let mut actions = Vec::from_iter(closed.iter().flat_map(|topic| self.hold_sends(topic)));
         actions.extend(copy::set_writable(snapshot, to, true, |_, topic| is_closed(topic)));
+
+        // A move back that is withdrawn has removed the list, and the new one may give keys other queues.
+        let unlisted = self.select(|topic| {
+            let has_list = self.copies(to, topic).any(|(_, copy)| list_state(copy).is_some());
+            to == Side::New && is_closed(topic) && !has_list
+        });
         let obstacle = self
             .describe_transaction(&closed)
             .or_else(|| self.describe_unread(from, &closed))
+            .or_else(|| self.describe_unread(to, &unlisted))
             .or_else(|| discovery::missing_consumer(snapshot, options, to, &is_closed));
 
         // Consumers catch up while the last producers fetch their route.

@@ -20,7 +20,7 @@ pub struct Reason {
 }
 
 impl Reason {
-    fn certain(description: impl Into<String>) -> Reason {
+    pub fn certain(description: impl Into<String>) -> Reason {
         Reason { is_certain: true, description: description.into() }
     }
 

@@ -180,6 +180,12 @@ impl Snapshot {
         copies.any(|copy| perm::is_writeable(copy.perm) && copy.write_queue_nums > 0)
     }
 
+    /// Returns whether a topic's own settings give it a read-only write queue on any group of a side.
+    pub fn has_closed_queues(&self, side: Side, topic: &str) -> bool {
+        let mut copies = self.side(side).iter().filter_map(|group| group.topics.get(topic));
+        copies.any(|copy| !perm::is_writeable(copy.perm) && copy.write_queue_nums > 0)
+    }
+
     /// Returns the connected members of a consumer group.
     pub fn members(&self, group: &str) -> impl Iterator<Item = &Consumer> {
         self.consumers.iter().filter(move |consumer| consumer.group == group)
