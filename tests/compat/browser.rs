@@ -21,6 +21,7 @@ fn the_console_enforces_the_permissions_of_its_users() {
 }
 
 #[test]
+#[ignore = "it repeats the daily tasks against another broker; make chaos runs it"]
 fn the_console_manages_apaches_broker() {
     check("apache");
 }

@@ -1,7 +1,8 @@
 //! Unmodified clients through the proxy's remoting port, behind a TCP load balancer. The cluster has two broker groups
 //! with slaves. The ledger through this port is in `ledger/remoting_port.rs`.
 //!
-//! CI runs each client with or without TLS and access control. `make chaos` runs both.
+//! CI runs the oldest client with TLS and access control, and the ledger with 5.3. `make chaos` repeats that for every
+//! client, with and without them.
 
 pub mod balanced;
 
@@ -43,13 +44,15 @@ fn serves_5_3() {
 }
 
 #[test]
+#[ignore = "it repeats the checks of serves_4_9 with another client; make chaos runs it"]
 fn serves_5_5() {
-    size(&[Security::Open][..], &BOTH).iter().for_each(|security| check_client("5.5.0", *security));
+    BOTH.iter().for_each(|security| check_client("5.5.0", *security));
 }
 
 #[test]
+#[ignore = "the ledger has the client that this starter wraps; make chaos runs it"]
 fn serves_the_spring_boot_starter() {
-    size(&[Security::Enforced][..], &BOTH).iter().for_each(|security| check_spring(*security));
+    BOTH.iter().for_each(|security| check_spring(*security));
 }
 
 fn check_client(version: &str, security: Security) {
