@@ -134,8 +134,7 @@ pub fn selector(cluster: &str, part: Part) -> BTreeMap<String, String> {
 /// Returns all labels of a child resource.
 pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, String> {
     let mut labels = selector(cluster, part);
-    // Label values cannot contain the `+` of `+build`.
-    let version = version.replace('+', "_");
+    let version = version_label(version);
 
     let recommended = [
         ("app.kubernetes.io/name", "gantry"),
@@ -144,8 +143,17 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
         MANAGED_BY,
         (VERSION, version.as_str()),
     ];
-    labels.extend(recommended.map(|(name, value)| (name.to_owned(), value.chars().take(63).collect())));
+    labels.extend(recommended.map(|(name, value)| (name.to_owned(), label_value(value))));
     labels
+}
+
+/// Returns the value of the label [`VERSION`], which cannot contain the `+` of `+build`.
+pub(crate) fn version_label(version: &str) -> String {
+    label_value(&version.replace('+', "_"))
+}
+
+fn label_value(text: &str) -> String {
+    text.chars().take(63).collect()
 }
 
 /// Returns the hash of a StatefulSet's template, which its pods carry too.

@@ -6,7 +6,7 @@ use manifest::versions::{ALLOWED_JUMPS, can_jump, has_queue_lists, rollback_prob
 
 use crate::desired::Desired;
 use crate::desired::topology::VolumeTemplate;
-use crate::labels::{ADOPT, CLUSTER_UID, VERSION};
+use crate::labels::{ADOPT, CLUSTER_UID, VERSION, version_label};
 use crate::names::format_groups;
 use crate::object::Kind;
 use crate::observed::ObservedPvc;
@@ -81,14 +81,14 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
 fn rollback_that_moves_keys(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
     let from = desired.observed.cluster.status.version.as_ref()?;
     let to = &desired.effective.version;
-    let label = to.replace('+', "_");
+    let label = version_label(to);
     let has_begun = members.pods().any(|pod| pod.labels.get(VERSION) == Some(&label));
     if !has_queue_lists(from) || has_queue_lists(to) || has_begun {
         return None;
     }
 
     let input = key_moves::input(desired);
-    // Brokers that do not run may be the reason for the rollback, so it does not wait for them.
+    // Brokers that do not run may be the reason for the rollback, so the status stands in for their response.
     let mut brokers = members.groups.values().flat_map(|group| group.workload.pods.values());
     if input.sees_no_master() && brokers.any(|pod| pod.ready) {
         let text = format!(
@@ -98,8 +98,9 @@ fn rollback_that_moves_keys(desired: &Desired, members: &ObservedMembers) -> Opt
         return Some(Waiting::blocked("UnsupportedVersionJump", text));
     }
 
-    let topics = input.topics_that_need_their_list();
-    let (topic, others) = topics.split_first()?;
+    let recorded = &desired.observed.cluster.status.topics.depend_on_list;
+    let mut others = input.topics_that_depend_on_list(recorded);
+    let topic = others.pop_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" and of {} more", others.len()) };
     let text = format!(
         "spec.version: \"{to}\" cannot follow {from}: it has no fixed queue lists, and would reorder messages of topic \

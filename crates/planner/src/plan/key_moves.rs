@@ -90,7 +90,12 @@ fn phase_of(kind: ChangeKind) -> Option<&'static str> {
 
 /// Returns the topics for the status. While a master does not respond, they are the previous ones.
 pub(crate) fn summary(desired: &Desired) -> TopicsStatus {
-    input(desired).summary().unwrap_or_else(|| desired.observed.cluster.status.topics.clone())
+    let input = input(desired);
+    let previous = &desired.observed.cluster.status.topics;
+    let summary = input.summary().unwrap_or_else(|| previous.clone());
+
+    let dependent = input.topics_that_depend_on_list(&previous.depend_on_list);
+    TopicsStatus { depend_on_list: dependent.into_iter().take(MAX_LISTED_TOPICS).collect(), ..summary }
 }
 
 pub(super) fn hold_on_joining(desired: &Desired, index: u32) -> Option<Hold> {

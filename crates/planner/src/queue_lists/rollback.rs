@@ -1,19 +1,31 @@
 //! Finds the topics whose keys would move, unprotected, if producers no longer got the fixed queue list.
 
+use std::collections::BTreeSet;
+
 use layout::{Phase, QueueList};
 
 use super::Input;
 use super::topic::Topic;
+use crate::observed::GroupState;
 
 impl Input<'_> {
     /// Returns the topics for which a version without queue lists would route keys to other queues.
-    pub(crate) fn topics_that_need_their_list(&self) -> Vec<&str> {
-        self.topics().filter(depends_on_list).map(|topic| topic.name).collect()
+    ///
+    /// The `recorded` ones stay until every master has responded, because only a silent master may have them.
+    pub(crate) fn topics_that_depend_on_list(&self, recorded: &[String]) -> BTreeSet<String> {
+        let observed = self.topics().filter(depends_on_list);
+        let mut topics: BTreeSet<String> = observed.map(|topic| topic.name.to_owned()).collect();
+
+        let mut joined = self.groups.iter().filter(|(_, group)| group.state != GroupState::Joining);
+        if joined.any(|(index, _)| self.master(*index).is_none()) {
+            topics.extend(recorded.iter().cloned());
+        }
+        topics
     }
 
     /// Returns whether the masters were asked for their topics, and none has responded.
     pub(crate) fn sees_no_master(&self) -> bool {
-        self.groups.keys().all(|index| self.is_unknown(*index))
+        !self.groups.is_empty() && self.groups.keys().all(|index| self.is_unknown(*index))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Scaling with an ordered topic under the whole planner: permissions, conditions, status and events.
 
 use planner::observed::{GroupState, Observation};
-use planner::queue_lists::{ChangeKind, NameServerLists};
+use planner::queue_lists::{ChangeKind, MasterTopics, NameServerLists};
 use planner::step::Action;
 
 use super::brokers::{Cluster, name};
@@ -259,6 +259,37 @@ fn a_rollback_waits_while_running_masters_do_not_report_their_topics() {
 }
 
 #[test]
+fn a_rollback_that_moves_keys_is_rejected_without_a_response_of_the_brokers() {
+    let mut scenario = Scenario::with_list();
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.edit("groups: 3");
+    assert_eq!(scenario.world.cluster.status.topics.depend_on_list, ["orders"]);
+
+    let mut earlier = serde_json::json!(scenario.world.manifest.cluster());
+    earlier["spec"]["version"] = "0.2.0".into();
+    scenario.world.manifest = manifest::read(&earlier).unwrap();
+    let assert_rejected = |scenario: &Scenario, case: &str| {
+        assert!(
+            scenario.condition("SpecAccepted").contains("gantry topic spread orders --rebuild"),
+            "{case}"
+        );
+        assert_eq!(scenario.world.live_plan().status.topics.depend_on_list, ["orders"], "{case}");
+    };
+
+    let masters = &mut scenario.world.ordered_topics.masters;
+    masters.values_mut().for_each(|master| *master = Observation::Unknown);
+    masters.insert(2, Observation::Known(MasterTopics::default()));
+    assert_rejected(&scenario, "only a broker group without the topic responds");
+
+    scenario.world.ordered_topics.masters.insert(2, Observation::Unknown);
+    scenario.world.pods.values_mut().for_each(|pod| pod.ready = false);
+    assert_rejected(&scenario, "no broker runs");
+
+    scenario.world.ordered_topics.masters.clear();
+    assert_rejected(&scenario, "a dry run asks no broker");
+}
+
+#[test]
 fn a_rollback_is_rejected_until_the_list_is_the_one_that_producers_would_build() {
     let is_rejected = |scenario: &mut Scenario| {
         let mut earlier = serde_json::json!(scenario.world.manifest.cluster());
@@ -290,5 +321,6 @@ fn a_rollback_is_rejected_until_the_list_is_the_one_that_producers_would_build()
     scenario.run();
     scenario.run();
     assert_eq!(scenario.list(), "g0:4;g1:4;g2:4");
+    assert!(scenario.world.cluster.status.topics.depend_on_list.is_empty());
     assert!(!is_rejected(&mut scenario));
 }
