@@ -12,6 +12,7 @@
 //! | `moved-dead-letter.bin` | a dead letter from a removed broker group | this file |
 //! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/pop/queue_state.rs` |
 //! | `store.json` | a store's identity and features | `broker/src/lifecycle/identity.rs` |
+//! | `local-cluster.json` | the state file of `gantry up`, with a scaled ordered topic and without its objects | `cli/local/src/state_file.rs` |
 //! | `stranded-objects.txt` | the names of two stranded objects and of a marker | `crates/archive/src/stranded.rs` |
 //! | `migration-kv.json` | the KV configuration during a migration | `cli/src/commands/migrate/record.rs` |
 

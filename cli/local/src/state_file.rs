@@ -118,6 +118,20 @@ mod tests {
     }
 
     #[test]
+    fn earlier_releases_are_kept_out_only_while_a_topic_depends_on_its_queue_list() {
+        let format_of = |state: &PersistedState| {
+            serde_json::from_str::<serde_json::Value>(&state.encode()).unwrap()["format"].clone()
+        };
+        let released = include_str!("../../../tests/released/0.3.0-formats/local-cluster.json");
+        let mut state = PersistedState::decode(released).unwrap();
+        assert_eq!(state.kubernetes.cluster.status.topics.depend_on_list, ["orders"]);
+        assert_eq!(format_of(&state), 2);
+
+        state.kubernetes.cluster.status.topics.depend_on_list.clear();
+        assert_eq!(format_of(&state), 1);
+    }
+
+    #[test]
     fn existing_stores_are_adopted_and_surplus_ones_reported() {
         let parent = tempfile::tempdir().unwrap();
         for dir in
@@ -146,7 +160,7 @@ mod tests {
         let error = load(&data, &manifest()).unwrap_err().to_string();
         assert!(
             error.contains(
-                "dev-cluster.json: has format 9, this gantry supports format 1; use the gantry that"
+                "dev-cluster.json: has format 9, this gantry supports format 2; use the gantry that"
             ),
             "{error}"
         );

@@ -1,20 +1,23 @@
 //! Ordered producers in every language under `gantry up`: scaling, restarts, outages and an upgrade.
 
-use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use rustix::process::Signal;
 use serde_json::Value;
 use testkit::campaign::seed;
+use testkit::ports::Slot;
+use testkit::wait::until;
 use tests::application_ledger::ordered::steps::{Expected, Pauses};
 use tests::application_ledger::ordered::{
     CLUSTER, INTERVAL, Platform, ROUTE_TIME, Run, Topic, broker_name, manifest, results_dir, scaling, spec,
 };
 use tests::application_ledger::workload::local_command;
-use tests::command::{Environment, gantry};
+use tests::command::{self, Environment, gantry};
+use tests::process::KillOnDrop;
 
 use super::local_cluster::LocalCluster;
 
@@ -90,8 +93,29 @@ fn no_key_moves_in_an_upgrade() {
         run.await_routes()?;
 
         // This would move keys if the upgrade had not given the topic its list.
-        outage(run)
+        outage(run)?;
+
+        run.begin("scale 2 to 3", Expected::NO_MOVE);
+        run.platform.scale(3);
+        run.await_settled(3)?;
+        run.await_routes()?;
+        refuses_state(environment, run.platform.cluster.dir())
     });
+}
+
+/// Checks that the previous release does not start on a copy of the state file, because it would move keys.
+fn refuses_state(release: Environment<'_>, dir: &Path) -> Result<(), String> {
+    let state_file = format!("{CLUSTER}-cluster.json");
+    let copy = tempfile::tempdir().unwrap();
+    fs::copy(dir.join("data").join(&state_file), copy.path().join(&state_file)).unwrap();
+
+    let slot = Slot::take();
+    let mut gantry =
+        KillOnDrop(command::up(&dir.join("cluster.yaml"), copy.path(), slot.offset, release, &[]));
+    until("the previous release to end", || gantry.0.try_wait().unwrap());
+
+    let errors = io::read_to_string(gantry.0.stderr.take().unwrap()).unwrap();
+    if errors.contains("has format 2") { Ok(()) } else { Err(format!("the previous release said: {errors}")) }
 }
 
 fn restart_and_outage(run: &mut Run<'_, Local>) -> Result<(), String> {

@@ -13,8 +13,11 @@ use serde_json::Value;
 
 use super::{LOOPBACK, NAMESPACE, STORAGE_CLASS, UID};
 
-/// Version of the file format. Newer versions are rejected.
-const FORMAT: u32 = 1;
+/// The format of a cluster that every release can run.
+const FIRST_FORMAT: u32 = 1;
+/// The highest format that this release reads. It has the same fields as the first, and only keeps releases without fixed
+/// queue lists from a cluster whose messages they would reorder.
+const FORMAT: u32 = 2;
 
 /// The state of a cluster that survives a restart of the runner.
 #[derive(Debug)]
@@ -87,8 +90,10 @@ impl PersistedState {
             let ObservedPvc { name, labels, annotations, requested, .. } = claim.clone();
             (name, Claim { labels, annotations, requested })
         });
+        let needs_queue_lists = !kubernetes.cluster.status.topics.depend_on_list.is_empty();
+
         let text = StateFile {
-            format: FORMAT,
+            format: if needs_queue_lists { FORMAT } else { FIRST_FORMAT },
             manifest: self.manifest.clone(),
             generation: kubernetes.cluster.generation,
             finalizers: kubernetes.cluster.finalizers.clone(),

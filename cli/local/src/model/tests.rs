@@ -290,7 +290,7 @@ fn a_status_field_that_later_plans_read_is_written_without_a_step() {
 
 #[test]
 fn newer_state_format_is_rejected() {
-    let error = PersistedState::decode("{\"format\": 2, \"other\": true}").unwrap_err();
-    assert_eq!(error.to_string(), "has format 2, this gantry supports format 1");
+    let error = PersistedState::decode("{\"format\": 3, \"other\": true}").unwrap_err();
+    assert_eq!(error.to_string(), "has format 3, this gantry supports format 2");
     assert!(PersistedState::decode("{").is_err());
 }
