@@ -53,6 +53,8 @@ pub enum Event {
         /// The reason, as in a Kubernetes event, such as `DrainStarted`.
         reason: &'static str,
         text: String,
+        /// Whether it is part of applying an edited manifest.
+        is_of_edit: bool,
     },
     /// The plan is waiting for something. Reported once per wait.
     Waiting {
@@ -61,6 +63,8 @@ pub enum Event {
         text: String,
         /// Whether an administrator has to intervene.
         blocked: bool,
+        /// Whether an edited manifest waits for it.
+        is_of_edit: bool,
     },
     /// An edit is fully applied, and the cluster matches the manifest.
     Converged,

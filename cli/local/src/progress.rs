@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use manifest::cluster::RocketMQCluster;
 use manifest::cluster::status::{ArchiveRole, GroupState};
 use planner::Timestamp;
+use planner::faults::LOG_REPAIRED;
 use planner::queue_lists::ListChange;
-use planner::step::{Plan, Waiting};
+use planner::step::{FAILOVER_EVENT, Plan, Waiting};
 
 use crate::event::Event;
 use crate::model::{Converged, PersistedState};
@@ -114,7 +115,7 @@ impl ProgressReporter {
         let before = std::mem::replace(&mut self.list_failures, failures);
         let event = |change: ListChange| match self.list_failures.get(&change.topic) {
             Some(why) => (before.get(&change.topic) != Some(why)).then(|| Event::Note(why.clone())),
-            None => Some(Event::Step { reason: change.kind.event()?, text: change.reason }),
+            None => Some(self.step(change.kind.event()?, change.reason)),
         };
         changes.into_iter().filter_map(event).collect()
     }
@@ -125,7 +126,7 @@ impl ProgressReporter {
         let done = converged.done.iter().filter(|(reason, _)| *reason != "MasterElected");
         let done = done.map(|(reason, text)| match *reason {
             "CertificateRenewed" => Event::Note(text.clone()),
-            _ => Event::Step { reason, text: text.clone() },
+            _ => self.step(reason, text.clone()),
         });
         let mut events: Vec<Event> = done.collect();
         for group in &converged.plan.status.brokers.group_statuses {
@@ -147,7 +148,12 @@ impl ProgressReporter {
             waiting.iter().filter(is_reportable).filter(|waiting| !self.waiting.contains(&key(waiting)))
         {
             let Waiting { reason, message, blocked, .. } = waiting.clone();
-            events.push(Event::Waiting { reason, text: message, blocked });
+            events.push(Event::Waiting {
+                reason,
+                text: message,
+                blocked,
+                is_of_edit: self.is_of_edit(reason),
+            });
         }
         self.waiting = waiting.iter().map(key).collect();
         let ready = converged.plan.status.ready();
@@ -161,6 +167,15 @@ impl ProgressReporter {
             events.push(Event::Converged);
         }
         events
+    }
+
+    fn step(&self, reason: &'static str, text: String) -> Event {
+        Event::Step { reason, text, is_of_edit: self.is_of_edit(reason) }
+    }
+
+    /// Faults can also happen during an edit.
+    fn is_of_edit(&self, reason: &str) -> bool {
+        self.edit_in_progress && ![FAILOVER_EVENT, LOG_REPAIRED].contains(&reason)
     }
 }
 
@@ -210,6 +225,23 @@ mod tests {
             observed_generation: None,
         });
         Converged { plan, ..Converged::default() }
+    }
+
+    #[test]
+    fn only_the_steps_of_an_edit_are_attributed_to_it() {
+        let is_of_edit = |reporter: &mut ProgressReporter, reason| {
+            let step = Converged { done: vec![(reason, String::new())], ..Converged::default() };
+            match reporter.new_events(&step)[..] {
+                [Event::Step { is_of_edit, .. }] => is_of_edit,
+                ref events => panic!("{events:?}"),
+            }
+        };
+        let mut reporter = ProgressReporter::default();
+        assert!(!is_of_edit(&mut reporter, "KeysMoved"));
+
+        reporter.on_edit();
+        assert!(is_of_edit(&mut reporter, "KeysMoved"));
+        assert!(!is_of_edit(&mut reporter, FAILOVER_EVENT));
     }
 
     fn texts(events: &[Event]) -> Vec<&str> {

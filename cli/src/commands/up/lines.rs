@@ -188,10 +188,10 @@ impl Line {
             Line::Event(Event::EditRejected { problems }) => {
                 json!({ "event": "edit_refused", "problems": problems })
             }
-            Line::Event(Event::Step { reason, text }) => {
+            Line::Event(Event::Step { reason, text, .. }) => {
                 json!({ "event": "step", "reason": reason, "text": text })
             }
-            Line::Event(Event::Waiting { reason, text, blocked }) => {
+            Line::Event(Event::Waiting { reason, text, blocked, .. }) => {
                 json!({ "event": "waiting", "reason": reason, "text": text, "blocked": blocked })
             }
             Line::Event(Event::DocumentsApplied { changed }) => {
@@ -261,16 +261,11 @@ impl Line {
             Line::Event(Event::EditRejected { problems }) => {
                 format!("edit: rejected, the cluster is unchanged:{}", output::indented(problems))
             }
-            Line::Event(Event::Step { reason: planner::step::FAILOVER_EVENT, text }) => {
-                format!("note: {text}")
-            }
-            Line::Event(Event::Step { text, .. }) => format!("edit: {text}"),
-            Line::Event(Event::Waiting { text, blocked: false, reason })
-                if *reason != planner::faults::LOG_REPAIRED =>
-            {
+            Line::Event(Event::Step { text, is_of_edit: true, .. }) => format!("edit: {text}"),
+            Line::Event(Event::Waiting { text, blocked: false, is_of_edit: true, .. }) => {
                 format!("edit: waiting: {text}")
             }
-            Line::Event(Event::Waiting { text, .. }) => format!("note: {text}"),
+            Line::Event(Event::Step { text, .. } | Event::Waiting { text, .. }) => format!("note: {text}"),
             Line::Event(Event::DocumentsApplied { changed }) => match changed.len() {
                 ..=5 => format!("applied: {}", changed.join(", ")),
                 count => format!("applied: {} and {} more", changed[..3].join(", "), count - 3),
