@@ -156,8 +156,10 @@ fn healthy(cluster: &Cluster) {
     // Repeating the command changes only what it specifies.
     let exists = format!("topic orders exists with 4 queues on {A}, {B}; nothing is changed\n");
     assert_eq!(cluster.run_ok("topic create orders").stdout, exists);
-    let warning = cluster.run_ok("topic create two-slaves-sync").stderr;
-    assert!(warning.contains("two-slaves-sync is a system topic"), "{warning}");
+    for name in ["two-slaves-sync", A] {
+        let warning = cluster.run_ok(&format!("topic create {name}")).stderr;
+        assert!(warning.contains(&format!("{name} is a system topic")), "{warning}");
+    }
     let fewer = format!("topic orders changed from 4 queues to 1 queue to write and 4 to read on {A}, {B}\n");
     assert_eq!(cluster.run_ok("topic create orders --queues 1").stdout, fewer);
     assert_eq!(cluster.message_counts("orders"), (16, 16), "no message is hidden");

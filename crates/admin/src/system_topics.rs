@@ -27,6 +27,10 @@ pub fn is_system_topic(topic: &str, info: &ClusterInfo) -> bool {
         || topic.starts_with(DLQ_PREFIX)
         || topic.starts_with("rmq_sys_")
         || topic.ends_with(REPLY_SUFFIX)
-        || info.cluster_addr_table.contains_key(topic)
-        || info.broker_addr_table.contains_key(topic)
+        || is_named_after_cluster_or_broker(topic, info)
+}
+
+/// Returns whether a topic is one of those that each broker creates with its cluster's name and with its own.
+pub fn is_named_after_cluster_or_broker(topic: &str, info: &ClusterInfo) -> bool {
+    info.cluster_addr_table.contains_key(topic) || info.broker_addr_table.contains_key(topic)
 }

@@ -208,3 +208,24 @@ fn has_unknown_outcome(error: &anyhow::Error) -> bool {
         })
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn lines_with_a_sharding_key_get_no_advice_on_their_order() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let tracks_queues = |line: &str| {
+            let matches = Arguments::augment_args(Command::new("produce")).get_matches_from(line.split(' '));
+            let arguments = Arguments::from_arg_matches(&matches).unwrap();
+            let input = Input::open(file.path(), &arguments).unwrap();
+            Report::new(&arguments, Some(&input)).queues_of_lines.is_some()
+        };
+
+        assert!(tracks_queues("produce orders"));
+        assert!(!tracks_queues("produce orders --property __SHARDINGKEY=k"));
+    }
+}

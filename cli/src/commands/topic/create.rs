@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use admin::broker_groups::broker_groups_with_masters;
 use admin::format::count;
 use admin::guards::{TopicRisk, topic_change};
+use admin::system_topics::is_named_after_cluster_or_broker;
 use admin::topics::{Admin, TopicChange, TopicUpdate, TopicUpdateResult};
 use anyhow::Context;
 use clap::Args;
@@ -114,10 +115,10 @@ pub async fn run(
             }))?;
         }
     }
-    let is_cluster = |info: ClusterInfo| info.cluster_addr_table.contains_key(topic.as_str());
-    if !existing.is_empty() && admin.cluster_info().await.is_ok_and(is_cluster) {
+    let is_taken = |info: ClusterInfo| is_named_after_cluster_or_broker(topic, &info);
+    if !existing.is_empty() && admin.cluster_info().await.is_ok_and(is_taken) {
         output::note(&format!(
-            "gantry: warning: {topic} is a system topic, because a cluster has that name; choose another name for your messages"
+            "gantry: warning: {topic} is a system topic, because a cluster or a broker group has that name; choose another name for your messages"
         ));
     }
     if put.on.iter().any(changes_listed_queue_count) {
