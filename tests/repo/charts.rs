@@ -8,6 +8,11 @@ fn charts_are_linted_rendered_and_current() {
 }
 
 #[test]
+fn the_operators_alerts_accept_a_stop_and_report_a_pause() {
+    output(&mut script("../charts/check-alerts"));
+}
+
+#[test]
 fn deploy_scripts_check_their_input_before_they_build() {
     output(&mut script("deploy/arguments"));
 }
