@@ -30,6 +30,7 @@ mod wait;
 
 pub use holds::Hold;
 pub use observed::{LateReader, MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
+pub(crate) use rollback::SilentGroup;
 pub use wait::Wait;
 
 /// Remoting clients fetch routes every 30 seconds. The rest covers rounding and the request itself.

@@ -99,12 +99,12 @@ fn no_key_moves_in_an_upgrade() {
         run.platform.scale(3);
         run.await_settled(3)?;
         run.await_routes()?;
-        refuses_state(environment, run.platform.cluster.dir())
+        rejects_state(environment, run.platform.cluster.dir())
     });
 }
 
 /// Checks that the previous release does not start on a copy of the state file, because it would move keys.
-fn refuses_state(release: Environment<'_>, dir: &Path) -> Result<(), String> {
+fn rejects_state(release: Environment<'_>, dir: &Path) -> Result<(), String> {
     let state_file = format!("{CLUSTER}-cluster.json");
     let copy = tempfile::tempdir().unwrap();
     fs::copy(dir.join("data").join(&state_file), copy.path().join(&state_file)).unwrap();

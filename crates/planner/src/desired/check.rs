@@ -14,6 +14,7 @@ use crate::observed::members::{ObservedGroup, ObservedMembers, child};
 use crate::plan::groups::Records;
 use crate::plan::volumes::{self, for_controller_storage};
 use crate::plan::{archived_groups, key_moves, mqtt_home};
+use crate::queue_lists::SilentGroup;
 use crate::step::Waiting;
 
 /// Returns the reasons why the manifest cannot be applied to this cluster. If there are any, the running cluster is
@@ -98,8 +99,7 @@ fn rollback_that_moves_keys(desired: &Desired, members: &ObservedMembers) -> Opt
         return Some(Waiting::blocked("UnsupportedVersionJump", text));
     }
 
-    let recorded = &desired.observed.cluster.status.topics.depend_on_list;
-    let mut others = input.topics_that_depend_on_list(recorded);
+    let mut others = key_moves::topics_that_depend_on_list(desired, &input, SilentGroup::HasQueues);
     let topic = others.pop_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" and of {} more", others.len()) };
     let text = format!(

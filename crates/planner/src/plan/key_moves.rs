@@ -1,6 +1,6 @@
 //! Collects the input of [`crate::queue_lists`] from the observed state, and turns its decisions into steps and status.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::cluster::status::{GroupState, KeyMove, MAX_LISTED_TOPICS, TopicsStatus};
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
@@ -14,7 +14,7 @@ use crate::Timestamp;
 use crate::desired::Desired;
 use crate::desired::topology::READ_WRITE;
 use crate::queue_lists::{
-    BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange, MOVING_KEYS, PLACED_TOPIC,
+    BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange, MOVING_KEYS, PLACED_TOPIC, SilentGroup,
 };
 use crate::status::{self, reasons::MAX_MESSAGE_CHARS};
 use crate::step::{Action, Step, Waiting};
@@ -91,11 +91,25 @@ fn phase_of(kind: ChangeKind) -> Option<&'static str> {
 /// Returns the topics for the status. While a master does not respond, they are the previous ones.
 pub(crate) fn summary(desired: &Desired) -> TopicsStatus {
     let input = input(desired);
-    let previous = &desired.observed.cluster.status.topics;
-    let summary = input.summary().unwrap_or_else(|| previous.clone());
+    let summary = input.summary().unwrap_or_else(|| desired.observed.cluster.status.topics.clone());
 
-    let dependent = input.topics_that_depend_on_list(&previous.depend_on_list);
+    // A stop silences one broker group after another, and a recorded guess would then stay while the cluster is stopped.
+    let dependent = topics_that_depend_on_list(desired, &input, SilentGroup::HasNoQueues);
     TopicsStatus { depend_on_list: dependent.into_iter().take(MAX_LISTED_TOPICS).collect(), ..summary }
+}
+
+/// Returns the topics whose keys a version without queue lists would move. Those of the status stay until every master
+/// has reported its topics, which a broker that follows an archive does not.
+pub(crate) fn topics_that_depend_on_list(
+    desired: &Desired,
+    input: &Input,
+    silent: SilentGroup,
+) -> BTreeSet<String> {
+    let mut topics = input.topics_that_depend_on_list(silent);
+    if !input.sees_every_master() || input.groups.keys().any(|index| desired.follows(*index)) {
+        topics.extend(desired.observed.cluster.status.topics.depend_on_list.iter().cloned());
+    }
+    topics
 }
 
 pub(super) fn hold_on_joining(desired: &Desired, index: u32) -> Option<Hold> {

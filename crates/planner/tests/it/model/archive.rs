@@ -11,7 +11,7 @@ use manifest::cluster::status::{ArchiveRole, ArchiveStatus, ClusterStatus};
 use planner::archive::format_claims;
 use planner::dry_run::{settled, simulate};
 use planner::labels::{PROMOTE, REJOIN};
-use planner::observed::{ArchiveReason, ObservedArchive, ObservedMembership, OperatorSettings};
+use planner::observed::{ArchiveReason, Observation, ObservedArchive, ObservedMembership, OperatorSettings};
 use serde_json::{Value, json};
 use testkit::campaign::Seeds;
 
@@ -248,6 +248,17 @@ fn standby_follows_only_the_listed_broker_groups() {
     let world = standby(&spec, 4);
     assert_eq!(world.groups(), [0, 2]);
     assert_eq!(archive(&world).missing_groups, ["mq-broker-3"]);
+}
+
+#[test]
+fn former_primary_remembers_the_topics_that_prevent_a_rollback() {
+    let world = standby(&spec(), 2);
+    let mut observed = world.observed(&mut Random::with_state(1), false);
+    observed.topics.masters = [0, 1].map(|index| (index, Observation::Known(Default::default()))).into();
+    observed.cluster.status.topics.depend_on_list = vec!["orders".to_owned()];
+
+    let status = planner::plan(&world.manifest, &observed, world.now).status;
+    assert_eq!(status.topics.depend_on_list, ["orders"]);
 }
 
 #[test]

@@ -290,6 +290,27 @@ fn a_rollback_that_moves_keys_is_rejected_without_a_response_of_the_brokers() {
 }
 
 #[test]
+fn a_read_only_topic_still_depends_on_its_list() {
+    let mut scenario = Scenario::with_list();
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.edit("groups: 3");
+
+    scenario.cluster.brokers.values_mut().for_each(|broker| broker.topic.is_writable = false);
+    scenario.world.ordered_topics = scenario.cluster.observed();
+    assert_eq!(scenario.world.live_plan().status.topics.depend_on_list, ["orders"]);
+}
+
+#[test]
+fn the_status_records_no_guess_about_a_silent_group() {
+    let mut scenario = Scenario::new();
+    scenario.place(0);
+    assert_eq!(scenario.list(), "g0:4");
+
+    scenario.world.ordered_topics.masters.insert(1, Observation::Unknown);
+    assert_eq!(scenario.world.live_plan().status.topics.depend_on_list, [""; 0]);
+}
+
+#[test]
 fn a_rollback_is_rejected_until_the_list_is_the_one_that_producers_would_build() {
     let is_rejected = |scenario: &mut Scenario| {
         let mut earlier = serde_json::json!(scenario.world.manifest.cluster());
