@@ -41,12 +41,7 @@ impl TailCache {
     /// Adds a run that was written at a physical offset.
     pub fn append(&self, at: u64, run: &[u8]) {
         let mut content = self.content.write();
-        if let Some(last) = content.chunks.back_mut()
-            && let Some(data) = Arc::get_mut(&mut last.data)
-            && last.base + data.len() as u64 == at
-            && data.capacity() - data.len() >= run.len()
-        {
-            data.extend_from_slice(run);
+        if content.try_extend(at, run) {
             return;
         }
 
@@ -65,6 +60,12 @@ impl TailCache {
         }
 
         let mut content = self.content.write();
+        // A new chunk would leave the rest of the last one unused, which is nearly all of it after a small run.
+        if content.try_extend(at, &run) {
+            run.clear();
+            return run;
+        }
+
         // Match the size of the taken buffer, so that the next batch need not grow it.
         let replacement = content.make_room(self.budget, run.capacity());
         content.push(at, run);
@@ -132,6 +133,20 @@ impl TailCache {
 }
 
 impl Content {
+    /// Copies a run to the end of the last chunk, if it continues that chunk and fits.
+    #[inline]
+    fn try_extend(&mut self, at: u64, run: &[u8]) -> bool {
+        if let Some(last) = self.chunks.back_mut()
+            && let Some(data) = Arc::get_mut(&mut last.data)
+            && last.base + data.len() as u64 == at
+            && data.capacity() - data.len() >= run.len()
+        {
+            data.extend_from_slice(run);
+            return true;
+        }
+        false
+    }
+
     fn push(&mut self, base: u64, data: Vec<u8>) {
         self.bytes += data.capacity();
         self.chunks.push_back(Chunk { base, data: Arc::new(data) });
@@ -166,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn large_runs_are_moved_and_small_ones_copied() {
+    fn large_and_small_runs_are_readable_and_stay_within_the_budget() {
         let c = TailCache::new(3 * CHUNK_BYTES);
         let mut at = 0;
         for i in 0..500u32 {
@@ -179,6 +194,40 @@ mod tests {
             at += len as u64;
         }
         assert_eq!(c.bytes(), c.content.read().chunks.iter().map(|p| p.data.capacity()).sum::<usize>());
+    }
+
+    #[test]
+    fn small_runs_between_large_ones_waste_little_of_the_budget() {
+        const BUDGET: usize = 8 * CHUNK_BYTES;
+
+        for large in [MIN_OWNED_BYTES, 100_000, CHUNK_BYTES / 3] {
+            let cache = TailCache::new(BUDGET);
+            let mut end = 0;
+            while end < 3 * BUDGET as u64 {
+                for len in [100, large] {
+                    cache.append_owned(end, vec![1; len]);
+                    end += len as u64;
+                }
+            }
+
+            let cached = (end - cache.begin().unwrap()) as usize;
+            assert!(cached >= BUDGET / 3 * 2, "{cached} bytes are cached with runs of {large}");
+        }
+    }
+
+    #[test]
+    fn consecutive_large_runs_are_not_copied() {
+        let cache = TailCache::new(8 * CHUNK_BYTES);
+        cache.append(0, &vec![0; CHUNK_BYTES - 100]);
+
+        for at in (CHUNK_BYTES as u64 - 100..).step_by(20_000).take(10) {
+            let mut run = Vec::with_capacity(30_000);
+            run.resize(20_000, 1);
+            let address = run.as_ptr();
+
+            cache.append_owned(at, run);
+            assert_eq!(cache.with_bytes_from(at, <[u8]>::as_ptr), Some(address));
+        }
     }
 
     #[test]
