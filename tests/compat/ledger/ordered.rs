@@ -84,8 +84,11 @@ fn no_key_of_an_ordinary_topic_moves_in_an_election() {
 fn no_key_moves_in_an_upgrade() {
     let release = PathBuf::from(std::env::var_os("ROLL_BACK_TO").expect("see tests/released/build"));
     let environment = Environment::Release(&release);
+    // `gantry up` rejects a later version than its own, and runs its own servers for an earlier one.
+    let mut spec = spec("Controller");
+    spec["version"] = "0.2.0".into();
 
-    Case { environment, ..Case::new("upgrade", spec("Controller")) }.run(|run| {
+    Case { environment, ..Case::new("upgrade", spec) }.run(|run| {
         run.lag_on(&[0]);
         run.begin("upgrade", Expected::NO_MOVE);
         run.platform.cluster.restart(true, Environment::Inherited);
