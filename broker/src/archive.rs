@@ -43,7 +43,7 @@ use std::sync::{Arc, LazyLock};
 use archive::claim::Record;
 pub use archive::roles::View;
 use store::Store;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
 use self::fetches::Fetches;
@@ -123,7 +123,7 @@ impl ArchiveState {
     /// Returns the archive's threads. They start with the first call.
     pub fn runtime(&self) -> &'static Handle {
         static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-            let runtime = Builder::new_multi_thread()
+            let runtime = daemon::startup::runtime_builder()
                 .worker_threads(THREADS)
                 .thread_name("archive")
                 .enable_all()

@@ -40,7 +40,8 @@ impl Startup {
     }
 }
 
-fn runtime_builder() -> Builder {
+/// Returns the builder of a server's runtime, whose idle blocking threads end soon.
+pub fn runtime_builder() -> Builder {
     let mut builder = Builder::new_multi_thread();
     builder.thread_keep_alive(BLOCKING_THREAD_KEEP_ALIVE);
     builder
