@@ -338,8 +338,11 @@ final class Mqadmin {
         t.admin.updateConsumeOffset(t.expand("$B"), t.expand("$NEW"), new MessageQueue(t.expand("$T"), t.expand("$BN"), 0), offset);
     }
 
+    /** Omits the fixed queue list, which `gantry up` adds to every FIFO topic in its next pass. */
     private static String attributes(Tool t) throws Exception {
-        return t.admin.examineTopicConfig(t.expand("$B"), t.expand("$NEW")).getAttributes().toString();
+        Map<String, String> attributes = t.admin.examineTopicConfig(t.expand("$B"), t.expand("$NEW")).getAttributes();
+        attributes.keySet().removeIf(name -> name.startsWith("queue.layout"));
+        return attributes.toString();
     }
 
     private static void consumesDirectly(Tool t, String query) throws Exception {
