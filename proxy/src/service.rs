@@ -2,6 +2,7 @@
 //! error; a response without a status is OK.
 
 pub mod ack;
+mod departure;
 mod group_start;
 pub mod heartbeat;
 pub mod lite;

@@ -23,7 +23,7 @@ const ONE_MASTER: &str = include_str!("grpc/cluster.yaml");
 const QUICK: &str = "send-sync,send-several,send-unicode,send-refusals,send-body-sizes,type-mismatch,tx-commit,\
     tx-undeclared,tx-check-rollback,push-tags,push-fifo-dead-letters,simple-filters,route,route-refusals,assignment,\
     settings-producer,settings-consumer,settings-refusals,heartbeat,receive-answer,receive-refusals,handle-refusals,\
-    remoting-to-grpc,tls,clients-listed,clients-asked,priority-order,lite";
+    remoting-to-grpc,tls,clients-listed,clients-asked,priority-order,lite,close-simple,close-unannounced";
 
 #[test]
 fn the_java_sdk_sends_and_receives_through_load_balancers() {

@@ -7,9 +7,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 use hyper::body::Frame;
 use remoting::containment::contain;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
+use super::departure::{self, Departure};
 use super::settings;
 use crate::call::{Call, MAX_REQUEST};
 use crate::clients::Event;
@@ -48,29 +49,49 @@ async fn serve(call: &mut Call, reader: Reader, out: &mpsc::Sender<Frame<Bytes>>
     let _permit = call.share(&call.proxy().streams).try_acquire(1)?;
     let _open = call.connection.streams.clone();
     let stream = Arc::new(Stream::new(out.clone(), call.client().clone()));
+    let identified_as_java = Notify::new();
+    let departed = async {
+        identified_as_java.notified().await;
+        departure::wait(call).await
+    };
+
+    let mut may_be_paused = false;
     let ended = tokio::select! {
         biased;
         () = out.closed() => Ok(()),
         () = call.connection.closing.wait() => Ok(()),
-        ended = listen(call, reader, &stream) => ended,
+        ended = listen(call, reader, &stream, &identified_as_java) => ended,
         revoked = keep_authorizing(call) => revoked,
+        departure = departed => {
+            may_be_paused = departure == Departure::Silent;
+            Ok(())
+        }
     };
+
     call.proxy().sessions.on_stream_ended(&call.client_id, &stream);
-    // Through any load balancer, the stream ends when the client's own connection does.
-    if !call.connection.is_draining.load(Relaxed) {
+    // Through any load balancer, the stream ends when the client's own connection does. A paused client keeps its
+    // messages until `clientTimeoutMillis`.
+    if !call.connection.is_draining.load(Relaxed) && !may_be_paused {
         call.client().record(Event::Disconnected);
     }
     ended
 }
 
-async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>) -> Result<()> {
+async fn listen(
+    call: &Call,
+    mut reader: Reader,
+    stream: &Arc<Stream>,
+    identified_as_java: &Notify,
+) -> Result<()> {
     let mut is_first = true;
     let mut pin = None;
     while let Some((command, _buffered)) = call.read::<TelemetryCommand>(&mut reader, MAX_REQUEST).await? {
         match command.command {
             Some(Command::Settings(mut reported)) => {
                 let profile = Box::pin(settings::negotiate(call, &mut reported)).await?;
-                if profile.metadata.connection.language != "JAVA" {
+                if profile.metadata.connection.language == "JAVA" {
+                    identified_as_java.notify_one();
+                } else {
                     pin.get_or_insert_with(|| call.connection.pins.clone());
                 }
                 call.proxy().sessions.on_settings(call, stream, profile)?;

@@ -46,6 +46,7 @@ final class Extended {
         r.add("receive-many", Extended::many);
         r.add("lite", Extended::lite).alone();
         r.add("tx-undeclared", Extended::undeclared);
+        Closing.register(r);
     }
 
     /** The stream is opened after the send, so its proxy knows as little as if the send had used another proxy. */
