@@ -28,15 +28,21 @@ fn every_acknowledged_message_passes_the_remoting_port_while_masters_and_proxies
         },
         |events, balanced| {
             let mut random = Random::new(seed());
-            (0..size(1, 10)).try_for_each(|_| run_round(events, balanced, &mut random))
+            // A round ends with all clients on the proxy that it killed, so every round kills the same one.
+            let victim = random.below(2) as usize;
+            (0..size(1, 10)).try_for_each(|_| run_round(events, balanced, victim, &mut random))
         },
     );
 }
 
-fn run_round(events: &mut Events<'_>, balanced: &BalancedProxies, random: &mut Random) -> Result<(), String> {
+fn run_round(
+    events: &mut Events<'_>,
+    balanced: &BalancedProxies,
+    victim: usize,
+    random: &mut Random,
+) -> Result<(), String> {
     let group = random.below(2);
-    let first = random.below(2) as usize;
-    let [killed, stopped] = [first, 1 - first].map(|index| &balanced.proxies[index]);
+    let [killed, stopped] = [victim, 1 - victim].map(|index| &balanced.proxies[index]);
 
     sleep(LOAD);
     events.replace_master(group)?;
