@@ -11,6 +11,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::header::FieldValue;
 use protocol::message::{self, Decoded};
 use protocol::requests::{Fields, SendMessage};
+use testkit::wait::until;
 
 use crate::connection::{Connection, Response};
 use crate::sizes::Sizes;
@@ -211,11 +212,24 @@ impl Ledger {
     /// # Panics
     /// When the broker does not serve.
     pub fn verify_before(&self, addr: &str, topic: &str, queues: i32, end: u64) -> Report {
+        self.verify(addr, topic, queues, end, pull_once)
+    }
+
+    /// Like [`Ledger::judge`], for a slave of Apache's. It deletes its topics for a moment every ten seconds, when it
+    /// copies those of its master.
+    ///
+    /// # Panics
+    /// When the broker does not serve, or the topic does not return.
+    pub fn judge_java_slave(&self, addr: &str, topic: &str, queues: i32) -> Report {
+        self.verify(addr, topic, queues, u64::MAX, pull_when_topic_exists)
+    }
+
+    fn verify(&self, addr: &str, topic: &str, queues: i32, end: u64, pull: Pull) -> Report {
         let mut connection = Connection::connect(addr).expect("a broker that serves");
         let mut stored = BTreeMap::new();
         let mut report = Report::default();
         for queue in 0..queues {
-            read_queue(&mut connection, topic, queue, &mut stored, &mut report.violations);
+            read_queue(&mut connection, topic, queue, pull, &mut stored, &mut report.violations);
         }
         self.compare(&stored, end, &mut report);
         report
@@ -384,10 +398,25 @@ fn id(bytes: &[u8], properties: &str) -> u64 {
     id
 }
 
+/// Reads the messages of a topic from a position on.
+type Pull = fn(&mut Connection, &str, Position) -> Response;
+
+fn pull_once(connection: &mut Connection, topic: &str, (queue, offset): Position) -> Response {
+    pull(connection, "judge", topic, queue, offset, 0).expect("the broker serves")
+}
+
+fn pull_when_topic_exists(connection: &mut Connection, topic: &str, position: Position) -> Response {
+    until("the topic to exist", || {
+        Some(pull_once(connection, topic, position))
+            .filter(|response| response.code != ResponseCode::TOPIC_NOT_EXIST)
+    })
+}
+
 fn read_queue(
     connection: &mut Connection,
     topic: &str,
     queue: i32,
+    pull: Pull,
     found_all: &mut BTreeMap<Position, u64>,
     violations: &mut Vec<String>,
 ) {
@@ -395,7 +424,7 @@ fn read_queue(
     let max = bound(connection, RequestCode::GET_MAX_OFFSET, topic, queue).expect("the broker serves");
     let mut next = min;
     while next < max {
-        let response = pull(connection, "judge", topic, queue, next, 0).expect("the broker serves");
+        let response = pull(connection, topic, (queue, next));
         let found =
             if response.code == ResponseCode::SUCCESS { messages(&response.body) } else { Vec::new() };
         if found.first().map(|(offset, _)| *offset) != Some(next) {

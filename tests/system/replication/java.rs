@@ -10,7 +10,7 @@ use testkit::campaign::size;
 use testkit::wait::{until, until_within};
 use tests::connection::Connection;
 use tests::group::{Group, Setup};
-use tests::ledger::{Ledger, Report, bound, pull};
+use tests::ledger::{Ledger, bound, pull};
 use tests::load::{Load, Plan};
 use tests::server::{Program, Server};
 use tests::sizes::Sizes;
@@ -70,15 +70,12 @@ fn follow_through_cuts(master: Program, slave: Program, sync: bool) {
     wait_until_readable(group.master(), group.master());
     assert_has_everything(&ledger, &group.master().addr());
     wait_until_readable(group.slave(), group.master());
-    // Each time a Java slave copies its master's topics, it deletes its own for a moment.
-    let missed_its_topic = |report: &Report| {
-        slave == Program::JavaBroker
-            && report.violations.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
-    };
     let addr = group.slave().addr();
-    let report = until("the slave to be read with its topic in place", || {
-        Some(ledger.judge(&addr, TOPIC, QUEUES as i32)).filter(|report| !missed_its_topic(report))
-    });
+    let report = if slave == Program::JavaBroker {
+        ledger.judge_java_slave(&addr, TOPIC, QUEUES as i32)
+    } else {
+        ledger.judge(&addr, TOPIC, QUEUES as i32)
+    };
     assert_is_complete(&report, &addr);
     let (acknowledged, late) = (ledger.acknowledged(), ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT));
     println!(
