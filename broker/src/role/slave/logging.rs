@@ -18,8 +18,12 @@ enum LoggedState {
     #[default]
     Initial,
     NoMaster,
-    Unreachable,
-    Lost,
+    Unreachable {
+        master: String,
+    },
+    Lost {
+        master: String,
+    },
     Blocked,
     Replicating,
     CaughtUp,
@@ -69,17 +73,13 @@ impl StateLogger {
             }
             EndReason::Unreachable(reason) => {
                 let known_from = target.map_or("", |target| target.known_from);
-                // The loss was already logged, including that the slave retries.
-                if self.last == LoggedState::Lost {
-                    self.last = LoggedState::Unreachable;
-                }
-                self.once(LoggedState::Unreachable, || {
+                if self.record_unreachable(master) {
                     info!(master, known_from, "the master is unreachable, retrying: {reason}");
-                });
+                }
             }
             EndReason::Lost(reason) => {
                 self.logged_errors.clear();
-                self.once(LoggedState::Lost, || {
+                self.once(LoggedState::Lost { master: master.to_owned() }, || {
                     info!(master, "lost the connection to the master, retrying: {reason}")
                 });
             }
@@ -93,10 +93,34 @@ impl StateLogger {
         }
     }
 
+    /// Returns whether the failure is news. It is not if the loss of the same master was logged, which says that the slave
+    /// retries. Another address can fail for another reason.
+    fn record_unreachable(&mut self, address: &str) -> bool {
+        let is_known = matches!(
+            &self.last,
+            LoggedState::Unreachable { master } | LoggedState::Lost { master } if master == address
+        );
+        self.last = LoggedState::Unreachable { master: address.to_owned() };
+        !is_known
+    }
+
     fn once(&mut self, now: LoggedState, log: impl FnOnce()) {
         if self.last != now {
             log();
             self.last = now;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_unreachable_address_is_logged_once() {
+        let mut logger = StateLogger::default();
+
+        let attempts = ["guessed:1", "guessed:1", "registered:1", "registered:1"];
+        assert_eq!(attempts.map(|address| logger.record_unreachable(address)), [true, false, true, false]);
     }
 }
