@@ -62,7 +62,9 @@ pub(crate) fn assess_with(
         let is_restored = state.claims.iter().any(|claim| claim.seq == timeline.id);
         let is_end_lost = from_ms > i64::MIN && periods.last().is_none_or(|last| *last.end() < from_ms - 1);
         if is_restored && is_end_lost {
-            let own = timeline.snapshots.iter().find(|snapshot| snapshot.time_ms >= from_ms);
+            // An inherited snapshot can be a moment later than the end of its timeline.
+            let mut later = timeline.snapshots.iter().filter(|snapshot| snapshot.time_ms >= from_ms);
+            let own = later.find(|snapshot| !is_inherited(state, timeline, &snapshot.name));
             from_ms = own.map_or(from_ms, |own| own.time_ms);
         }
 
@@ -75,6 +77,12 @@ pub(crate) fn assess_with(
 
     let effect = describe(&periods, latest_ms) + &reader.describe_messages(&state.timeline);
     Assessment { problem: Some(reader.problem(group, &unreadable, &effect)), periods }
+}
+
+/// Returns whether an earlier timeline has the same snapshot.
+fn is_inherited(state: &State, timeline: &Timeline, snapshot_name: &str) -> bool {
+    let earlier = state.timelines().take_while(|other| other.id != timeline.id);
+    earlier.flat_map(|other| &other.snapshots).any(|snapshot| snapshot.name == snapshot_name)
 }
 
 /// Names the newest periods. One that ends at `latest_ms` is given without its end, so that the text does not keep changing.

@@ -185,7 +185,7 @@ impl Run {
 fn restores_cross_scaling_and_lost_objects() {
     let mutant = mutants::from_environment();
     let runs = Seeds::new(0..30, 10_000)
-        .with_regressions([102_492])
+        .with_regressions([102_492, 2_218_564_604])
         .run(|seed| run(seed, mutant, is_replay()).unwrap_or_else(|e| panic!("seed {seed}: {e:?}")));
 
     crate::check_totals(
