@@ -6,7 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 
-/// Maximum number of connections waiting to be accepted.
+/// Maximum number of connections waiting to be accepted. `TcpListener::bind` allows only 128, and a client whose
+/// connection exceeds the limit waits a second.
 const BACKLOG: u32 = 1024;
 
 /// A configured port cannot be bound.
@@ -107,19 +108,28 @@ pub async fn bind_optional(
 /// The OS error.
 pub async fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
     if addr.ip() != Ipv4Addr::UNSPECIFIED {
-        return TcpListener::bind(addr).await;
+        return listen_single_stack(addr);
     }
     match listen_dual_stack(addr.port()) {
-        Err(e) if e.kind() != io::ErrorKind::AddrInUse => TcpListener::bind(addr).await,
+        Err(e) if e.kind() != io::ErrorKind::AddrInUse => listen_single_stack(addr),
         bound => bound,
     }
+}
+
+fn listen_single_stack(addr: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if addr.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    listen_on(socket, addr)
 }
 
 fn listen_dual_stack(port: u16) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v6()?;
     rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    listen_on(socket, (Ipv6Addr::UNSPECIFIED, port).into())
+}
+
+fn listen_on(socket: TcpSocket, addr: SocketAddr) -> io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
-    socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
+    socket.bind(addr)?;
     socket.listen(BACKLOG)
 }
 
@@ -194,6 +204,18 @@ mod tests {
         ] {
             assert_eq!(Host::parse(text).map(|host| host.with_port(1)).as_deref(), expected, "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_burst_of_connections_waits_on_a_port_of_one_address() {
+        const BURST: usize = 300;
+        let listener = listen((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
+        let addr = listener.local_addr().unwrap();
+
+        // Nothing accepts, so a connection beyond the backlog never completes.
+        let connect = || std::net::TcpStream::connect_timeout(&addr, std::time::Duration::from_secs(30));
+        let waiting = Vec::from_iter((0..BURST).map_while(|_| connect().ok()));
+        assert_eq!(waiting.len(), BURST);
     }
 
     #[tokio::test]
