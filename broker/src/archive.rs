@@ -123,11 +123,8 @@ impl ArchiveState {
     /// Returns the archive's threads. They start with the first call.
     pub fn runtime(&self) -> &'static Handle {
         static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-            let runtime = daemon::startup::runtime_builder()
-                .worker_threads(THREADS)
-                .thread_name("archive")
-                .enable_all()
-                .build();
+            let runtime =
+                crate::runtime::builder().worker_threads(THREADS).thread_name("archive").enable_all().build();
             runtime.expect("a process that cannot start a thread cannot continue")
         });
         RUNTIME.handle()

@@ -2,7 +2,7 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
-//! | [`run`], [`lifecycle`], [`settings`] | startup and shutdown, status on the admin port, configuration |
+//! | [`run`], [`runtime`], [`lifecycle`], [`settings`] | startup and shutdown, threads, status on the admin port, configuration |
 //! | [`broker`], [`tables::catalog`], [`replica`] | the three layers of shared state |
 //! | [`connection`] | client connections: authorization, routing, forwarding and pending responses |
 //! | [`handlers`] | one file per data request, and one per resource for admin requests |
@@ -47,6 +47,7 @@ pub mod repair;
 pub mod replica;
 pub mod role;
 mod run;
+pub mod runtime;
 pub mod schedule;
 pub mod settings;
 pub mod tables;

@@ -105,7 +105,7 @@ fn main() -> anyhow::Result<()> {
         worker_threads: Some(base.config.worker_threads),
     };
 
-    startup.run(async |shutdown| {
+    startup.run_on(broker::runtime::builder(), async |shutdown| {
         given.log_comments(&base.config.unknown);
         match server.live {
             Some(file) => {

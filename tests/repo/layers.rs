@@ -107,6 +107,7 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("socket2", &["remoting", "bench"]),
     ("clap", &["cli", "bench", "broker", "controller", "proxy", "operator", "daemon"]),
     ("mimalloc", &["cli", "namesrv", "broker", "controller", "proxy", "gateway", "operator"]),
+    ("libmimalloc-sys", &["store"]),
     (
         "anyhow",
         &[

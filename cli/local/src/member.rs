@@ -10,7 +10,7 @@ use broker::{AdminListeners, Sockets};
 use daemon::config::ConfigErrors;
 use daemon::logs::{LOG_FORMATS, LogFormat};
 use daemon::signals::Shutdown;
-use daemon::startup::Startup;
+use daemon::startup::{Startup, runtime_builder};
 use manifest::Role;
 
 use crate::kept_ports::InheritedSockets;
@@ -46,7 +46,9 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
         let key = if member.role == Role::Controller { "controllerStorePath" } else { "storePathRootDir" };
         settings.push((key.to_owned(), store.display().to_string()));
     }
-    startup(member.role, &settings).run(async |shutdown| {
+
+    let runtime = if member.role == Role::Broker { broker::runtime::builder() } else { runtime_builder() };
+    startup(member.role, &settings).run_on(runtime, async |shutdown| {
         let ports = InheritedSockets::from_runner();
         stop_with_the_runner(shutdown.clone());
         match member.role {

@@ -27,8 +27,19 @@ impl Startup {
     /// # Errors
     /// The process could not be set up, or `serve` failed.
     pub fn run(self, serve: impl AsyncFnOnce(Shutdown) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        self.run_on(runtime_builder(), serve)
+    }
+
+    /// Like [`Startup::run`], for a server that adds to the settings of [`runtime_builder`].
+    ///
+    /// # Errors
+    /// The process could not be set up, or `serve` failed.
+    pub fn run_on(
+        self,
+        mut runtime: Builder,
+        serve: impl AsyncFnOnce(Shutdown) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
         logs::init(self.log_format, &self.log_level)?;
-        let mut runtime = runtime_builder();
         if let Some(threads) = self.worker_threads {
             runtime.worker_threads(threads);
         }

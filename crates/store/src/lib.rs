@@ -14,6 +14,7 @@
 //!   queues), which persist through `meta_file`
 //! - `usage`, `topic_sizes`: how fast the disk fills, and which topics take the space
 //! - `invariants`: assertions on the log's offsets and segments
+//! - [`heap`]: returns a thread's unused memory to the kernel
 //! - [`time`]: store timestamps that tolerate a wrong clock
 //! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): rejects stores written in a newer format
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -30,6 +31,7 @@ mod dropped;
 pub mod dump;
 mod epochs;
 pub mod format;
+pub mod heap;
 mod holes;
 pub mod index;
 mod invariants;
