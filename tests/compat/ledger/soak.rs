@@ -14,7 +14,6 @@ use std::time::Duration;
 use serde_json::json;
 use testkit::campaign::seed;
 use testkit::s3;
-use tests::application_ledger::ordered::broker_name;
 use tests::application_ledger::report::Repeats;
 use tests::application_ledger::workload::{Workload, local_command};
 use tests::command::Environment;
@@ -25,7 +24,7 @@ use super::events::Events;
 use super::local_cluster::LocalCluster;
 use super::shape::Shape;
 use production::{ADMINISTRATOR, APPLICATION};
-use rounds::{FAILING_GROUP, STEADY_GROUP};
+use rounds::STEADY_GROUP;
 use sampler::{Sampler, Samples};
 
 /// The shortest retention is an hour, so the second hour is the first in which the log does not grow.
@@ -85,7 +84,7 @@ fn application(cluster: &LocalCluster, dir: &Path) -> Command {
 fn choose_measured(cluster: &LocalCluster) -> BTreeMap<String, Process> {
     let names = [
         cluster.master(STEADY_GROUP),
-        format!("{}-0", broker_name(FAILING_GROUP)),
+        rounds::measured_replica(),
         "ledger-controller-0".to_owned(),
         "ledger-namesrv-0".to_owned(),
         "ledger-proxy-0".to_owned(),

@@ -6,6 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use testkit::random::Random;
+use tests::application_ledger::ordered::broker_name;
 use tests::application_ledger::workload::{OFFLINE_GROUPS, OTHER_GROUPS};
 use tests::command;
 use tests::process::Process;
@@ -21,6 +22,8 @@ const FREEZE: Duration = Duration::from_secs(8);
 pub const STEADY_GROUP: u32 = 0;
 /// The group whose masters fail. It is never removed.
 pub const FAILING_GROUP: u32 = 1;
+/// The replica of that group which is measured. It is the master in every second term.
+const MEASURED_REPLICA: u32 = 0;
 
 #[derive(Clone, Copy)]
 enum Step {
@@ -52,6 +55,11 @@ const CYCLE: [Step; 15] = {
     ]
 };
 
+/// Returns the name of the measured replica that changes its role.
+pub fn measured_replica() -> String {
+    format!("{}-{MEASURED_REPLICA}", broker_name(FAILING_GROUP))
+}
+
 /// Runs rounds for `duration`, and returns what went wrong. It never kills one of the `measured` processes.
 pub fn run(
     events: &mut Events<'_>,
@@ -75,9 +83,14 @@ pub fn run(
         let offline = [*random.pick(&OFFLINE_GROUPS), *random.pick(&OTHER_GROUPS)];
         events.go_offline(&offline);
         events.switch_sdks();
-        take_step(events, *step, measured, &mut random);
 
+        let was_slave = events.cluster().master(FAILING_GROUP) != measured_replica();
+        take_step(events, *step, measured, &mut random);
         sleep(OFFLINE_TIME);
+        if matches!(step, Step::Master) && was_slave {
+            failures.extend(promote_measured_replica(events).err());
+        }
+
         events.go_online(&offline);
         failures.extend(run_commands(events).err());
         sleep((ROUND * round).saturating_sub(events.elapsed()));
@@ -124,18 +137,31 @@ fn run_commands(events: &mut Events<'_>) -> Result<(), String> {
         &["group", "list"],
     ];
 
-    for arguments in commands {
-        let mut gantry = Command::new(command::gantry());
-        gantry.args(arguments).args(["-n", &events.cluster().addresses().name_servers]);
-        gantry.env("GANTRY_USER", ADMINISTRATOR.name).env("GANTRY_SECRET", ADMINISTRATOR.password);
-        let output = gantry.env("GANTRY_CA", events.cluster().ca()).stdout(Stdio::null()).output().unwrap();
+    commands.into_iter().try_for_each(|arguments| run_command(events, arguments))
+}
 
-        if !output.status.success() {
-            let error = String::from_utf8_lossy(&output.stderr);
-            let failure = format!("gantry {} failed: {}", arguments[0], error.trim());
-            events.announce(&failure.replace('\n', " "));
-            return Err(failure);
-        }
+/// Makes the measured replica the master if the controllers have elected another. It thereby has the same terms in both
+/// halves of a run, and so the same amount in its tail cache.
+fn promote_measured_replica(events: &mut Events<'_>) -> Result<(), String> {
+    if events.cluster().master(FAILING_GROUP) == measured_replica() {
+        return Ok(());
     }
-    Ok(())
+
+    events.announce(&format!("switchover to {}", measured_replica()));
+    run_command(events, &["switchover", &FAILING_GROUP.to_string(), "--to", &MEASURED_REPLICA.to_string()])
+}
+
+fn run_command(events: &mut Events<'_>, arguments: &[&str]) -> Result<(), String> {
+    let mut gantry = Command::new(command::gantry());
+    gantry.args(arguments).args(["-n", &events.cluster().addresses().name_servers]);
+    gantry.env("GANTRY_USER", ADMINISTRATOR.name).env("GANTRY_SECRET", ADMINISTRATOR.password);
+    let output = gantry.env("GANTRY_CA", events.cluster().ca()).stdout(Stdio::null()).output().unwrap();
+    if output.status.success() {
+        return Ok(());
+    }
+
+    let error = String::from_utf8_lossy(&output.stderr);
+    let failure = format!("gantry {} failed: {}", arguments[0], error.trim());
+    events.announce(&failure.replace('\n', " "));
+    Err(failure)
 }
