@@ -11,17 +11,18 @@ use super::checkpoint::{self, Checkpoint, Delayed, Progress};
 use super::delivery;
 use crate::reads::cursor::first_entry;
 use crate::replica::Replica;
-use crate::transactions::resolve::TransactionProgress;
+use crate::tables::catalog::Catalog;
+use crate::transactions::resolve::{TransactionProgress, first_without_checkpoint};
 use crate::{mqtt, timer};
 
 /// Updates the store's retention hold. Blocks on disk I/O.
-pub fn update_hold(replica: &Replica) {
-    match first_pending(replica) {
-        Ok(Some(at)) => replica.store.hold_from(at),
+pub fn update_hold(catalog: &Catalog) {
+    match first_pending(catalog) {
+        Ok(Some(at)) => catalog.store.hold_from(at),
         Ok(None) => {}
         Err(e) => {
             // Hold everything: no hold exists yet after startup.
-            replica.store.hold_from(0);
+            catalog.store.hold_from(0);
             warn!("cannot find the first pending message, retention is paused: {e}");
         }
     }
@@ -29,7 +30,8 @@ pub fn update_hold(replica: &Replica) {
 
 /// Returns the physical offset of the first pending record, or the end of the log if there is none. `None` while a
 /// checkpoint is not durable.
-pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
+pub(crate) fn first_pending(catalog: &Catalog) -> io::Result<Option<u64>> {
+    let replica: &Replica = catalog;
     let store = &replica.store;
     // Read first, so that records appended from here on come after it.
     let end = store.written();
@@ -52,10 +54,13 @@ pub(crate) fn first_pending(replica: &Replica) -> io::Result<Option<u64>> {
             include_queue(&queue, saved.next(&queue)?)?;
         }
     }
-    if let Some(saved) = transactions
-        && let Some(queue) = store.queue(HALF_TOPIC, 0)
-    {
-        include_queue(&queue, saved.limit(&queue, saved.progress.from)?)?;
+    if let Some(queue) = store.queue(HALF_TOPIC, 0) {
+        // A replica that joined after retention deleted the checkpoint has none, but can have open transactions.
+        let from = match transactions {
+            Some(saved) => saved.limit(&queue, saved.progress.from)?,
+            None => first_without_checkpoint(catalog),
+        };
+        include_queue(&queue, from)?;
     }
     if delayed.is_none() {
         first = delivery::oldest_gantry_record(replica)?.unwrap_or(first).min(first);
@@ -112,6 +117,19 @@ mod tests {
         assert_eq!(first_pending(&broker).unwrap(), None, "a power loss would undo the delivery");
         store.flush_now();
         assert_eq!(first_pending(&broker).unwrap(), Some(store.written()));
+    }
+
+    #[test]
+    fn half_message_without_a_checkpoint_is_retained_until_the_committed_offset_passes_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        put(&broker, "T");
+        let pending_at = broker.store.written();
+        put(&broker, HALF_TOPIC);
+        assert_eq!(first_pending(&broker).unwrap(), Some(pending_at));
+
+        broker.offsets.set(protocol::names::HALF_READER, HALF_TOPIC, 0, 1);
+        assert_eq!(first_pending(&broker).unwrap(), Some(broker.store.written()));
     }
 
     #[test]

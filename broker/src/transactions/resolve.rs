@@ -326,9 +326,13 @@ pub(super) fn not_open(physical: u64) -> ResponseError {
 /// offset.
 fn begin(catalog: &Catalog, generation: RoleGeneration) -> io::Result<()> {
     checkpoint::begin(catalog, generation, || {
-        let from = catalog.offsets.get(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).max(0) as u64;
-        Ok(TransactionProgress { from, ..TransactionProgress::default() })
+        Ok(TransactionProgress { from: first_without_checkpoint(catalog), ..TransactionProgress::default() })
     })
+}
+
+/// Returns the queue offset of the first half message that may be open in a log without a checkpoint.
+pub(crate) fn first_without_checkpoint(catalog: &Catalog) -> u64 {
+    catalog.offsets.get(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).max(0) as u64
 }
 
 /// The half messages that one resolution ends, taken out of the open ones while it is written.

@@ -49,7 +49,7 @@ const STEPS: usize = 80;
 #[test]
 fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
     run_seeds(
-        Seeds::new(0..300, 10_000).with_regressions([2013284500, 2013284594, 2013285327]),
+        Seeds::new(0..300, 10_000).with_regressions([2013284500, 2013284594, 2013285327, 2218566339]),
         |simulation| {
             (0..STEPS).for_each(|_| simulation.step());
             simulation.settle();
@@ -59,10 +59,13 @@ fn random_faults_deliver_pending_messages_once_and_keep_transaction_outcomes() {
 
 #[test]
 fn random_faults_deliver_timers_once_and_on_time_unless_recalled() {
-    run_seeds(Seeds::new(0..100, 10_000).with_regressions([663510130]), |simulation| {
-        (0..2 * STEPS).for_each(|_| simulation.step_with_timers());
-        simulation.settle_with_timers();
-    });
+    run_seeds(
+        Seeds::new(0..100, 10_000).with_regressions([663510130, 2218566495, 2218567259, 2218569781]),
+        |simulation| {
+            (0..2 * STEPS).for_each(|_| simulation.step_with_timers());
+            simulation.settle_with_timers();
+        },
+    );
 }
 
 fn run_seeds(seeds: Seeds, scenario: fn(&mut Simulation)) {

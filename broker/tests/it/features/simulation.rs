@@ -114,6 +114,8 @@ impl Simulation {
         };
         simulation.advance(0);
         TOPICS.into_iter().for_each(|name| simulation.create_topic(name));
+        // The first step may be a power loss, which restores only the topics that the checker has seen.
+        simulation.checker.read(&simulation.broker.store, BEGIN);
         simulation.connect();
         simulation
     }
