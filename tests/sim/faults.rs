@@ -120,6 +120,8 @@ pub fn inject(world: &mut World) -> Checked {
             // A rebuild needs an administrator, so it takes longer than any earlier request stays in flight.
             controllers.rebuild(2_100, env);
             world.overwhelmed |= members.iter().any(|member| member.damaged);
+            // The new controllers may repeat an epoch that no member has seen, so any epoch now ends the full disks.
+            env.full_after_epoch = env.full_after_epoch.and(Some(0));
             world.below_min_in_sync = true;
         }
     }

@@ -31,6 +31,7 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
     // Checksums are written after the flush. Data without checksums is compared with the master's, which the system
     // tests cover.
     process.log.store.flush_now();
+    sync_checksums(&member.disk)?;
     process.log.store.enforce_retention(0);
     process.has_scrubbed = false;
     process.scrub = Scrub::default();
@@ -60,6 +61,15 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
         }
     }
     Ok(())
+}
+
+/// A flush does not sync them, so a later power loss could leave the damaged data without checksums.
+fn sync_checksums(disk: &MemoryDisk) -> Checked {
+    let directory = Path::new(DIRECTORIES[3]);
+    for name in disk.list(directory)? {
+        disk.open(&directory.join(name), Create::No)?.sync()?;
+    }
+    Ok(disk.sync_dir(directory)?)
 }
 
 /// Returns whether the member has a complete and verified log again.
