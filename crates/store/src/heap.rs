@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-/// Long enough that faulting the pages in again costs a busy server nothing measurable.
+/// A busy thread needs many of the released pages again, and then pays a page fault for each.
 const RELEASE_INTERVAL: Duration = Duration::from_secs(2);
 
 thread_local! {
