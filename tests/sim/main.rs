@@ -40,12 +40,10 @@ fn nothing_acknowledged_is_lost_and_every_group_heals() {
         found.unwrap_or_else(|| panic!("SIM_MUTANT={name} is not in tests/sim/mutants.rs")).0
     });
 
-    let runs =
-        Seeds::new(0..200, 20_000).with_regressions([2218566063, 2218573732, 2218574600]).run(|seed| {
-            World::new(seed, mutant, is_replay())
-                .run()
-                .unwrap_or_else(|failure| panic!("seed {seed}: {failure}"))
-        });
+    let regressions = [2218566063, 2218573732, 2218574600, 2218576810];
+    let runs = Seeds::new(0..200, 20_000).with_regressions(regressions).run(|seed| {
+        World::new(seed, mutant, is_replay()).run().unwrap_or_else(|failure| panic!("seed {seed}: {failure}"))
+    });
 
     let total = |count: fn(&Counts) -> u64| runs.iter().map(count).sum::<u64>();
     println!(

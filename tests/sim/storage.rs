@@ -85,12 +85,15 @@ fn can_tolerate_damage(world: &World, victim: MemberId) -> bool {
     let Some(group) = world.controllers.group() else { return false };
     let own = world.members[victim as usize].log();
     let sealed = &own[..own.len() - own.len() % SEGMENT as usize];
+    // An unclean election can bring back the records of a former master that no other member has.
+    let may_return = world.env.setup.unclean && !group.state.set.contains(&victim);
     let has_copy = |other: &Member| {
         let is_proven = other.process.as_ref().is_some_and(|process| process.caught_up);
         other.id != victim
             && is_proven
             && group.is_complete(other.id)
             && (world.env.setup.policy.min_in_sync > 1 || other.log().starts_with(sealed))
+            && (!may_return || other.log().starts_with(own))
     };
     let is_sound = world.env.faulty_disk.is_none() && world.members.iter().all(|member| !member.damaged);
     is_sound
