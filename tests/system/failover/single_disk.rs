@@ -15,11 +15,11 @@ use tests::connection::Connection;
 use tests::group::{Group, NAME, Setup};
 use tests::ledger::{Ledger, pull};
 use tests::pending_messages;
-use tests::replica::{assert_identical, runtime_info};
+use tests::replica::{assert_identical, bounds, runtime_info};
 use tests::server::Server;
 
 use crate::failover::damage;
-use crate::failover::fault::switch_over;
+use crate::failover::fault::{replace_disk, switch_over};
 use crate::failover::run::Run;
 use crate::failover::state::succeed;
 
@@ -342,6 +342,34 @@ fn without_a_copy_a_consumer_gets_an_error_and_the_messages_are_named() {
     assert_eq!(response.code, ResponseCode::SYSTEM_ERROR, "{response:?}");
     until("the damage to be reported", || has_warning(broker, "LogDamaged"));
     assert!(broker.log().contains("messages that cannot be read: T queue 0 offsets "), "{}", broker.log());
+}
+
+#[test]
+fn without_a_copy_a_new_member_catches_up_when_the_damaged_segment_has_expired() {
+    let setup = Setup { members: 2, config: UNCACHED, own_clocks: true, ..Setup::default() };
+    let idle = IdleGroup::start(&setup, 300);
+    let group = &idle.group;
+    let master = idle.master();
+    let new = group.next(group.wait_healthy());
+    let body = physical(master, 5) + 200;
+
+    flip(master, body);
+    replace_disk(group, new);
+    until("the damage to be reported", || has_warning(master, "LogDamaged"));
+    assert!(group.broker(new).end() < body);
+    assert!(!group.status().state.set.contains(&(new as u32)));
+
+    for server in group.quorum.servers.iter().chain(group.brokers()) {
+        server.set_clock(5 * 86_400);
+    }
+    until("the first segment to be deleted", || {
+        succeed(&master.addr(), |talk| talk.call(RequestCode::DELETE_EXPIRED_COMMITLOG, &Fields(&[]), b""));
+        bounds(&master.addr()).ok().filter(|(start, _)| *start > body)
+    });
+
+    group.wait_healthy();
+    assert_identical(&group.replicas());
+    until("the warning to end", || has_warning(master, "LogDamaged").is_none());
 }
 
 /// With so long a flush interval, the last records have no checksums on the disk when the slave is killed.
