@@ -13,7 +13,8 @@ use crate::tools::{combined_output, gantry};
 
 pub fn production(kube: &Kube, namespace: &str) -> String {
     create_admin(kube, namespace, "orders-admin");
-    let manifest = example("production").replace("size: 100Gi", "size: 100Gi, storageClassName: movable");
+    let manifest =
+        example("production").replace("size: 100Gi\n", "size: 100Gi\n      storageClassName: movable\n");
     let manifest =
         manifest.replace("  controllers:\n", "  controllers:\n    storage: { storageClassName: movable }\n");
     let cluster = Cluster::apply(kube, namespace, &manifest);
