@@ -34,8 +34,8 @@ impl Application {
         for (group, topic) in groups {
             old.create_group(&format!("{group}-{client}"), &format!("{topic}-{client}"));
         }
-        let pops = client == 5 && old.has_pop();
-        if pops {
+        let are_both_5 = client == 5 && old.has_pop();
+        if are_both_5 {
             old.create_group("pop-5", "plain-5");
             old.enable_pop("plain-5", "pop-5");
         }
@@ -53,7 +53,7 @@ impl Application {
             .arg(old.name_server())
             .args([u64::from(client), rate, route_seconds * 1_000].map(|number| number.to_string()));
         let mut process = command
-            .arg(pops.to_string())
+            .arg(are_both_5.to_string())
             .args(old.profile().map(|_| APPLICATION_USER).into_iter().flatten())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

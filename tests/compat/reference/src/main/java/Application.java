@@ -23,8 +23,8 @@ import org.apache.rocketmq.remoting.RPCHook;
 /**
  * An application that knows nothing of the migration around it, for client 4.9 or 5.x. It sends plain, delayed, timer,
  * transactional and ordered messages, never twice, and keeps a ledger for each consumer group.
- * Arguments: name server, suffix of topics and groups, messages per second, route time in ms, whether a group pops, and
- * optionally a user and its password.
+ * Arguments: name server, suffix of topics and groups, messages per second, route time in ms, whether the client and
+ * the old brokers are both 5.x, and optionally a user and its password.
  * The clients' timers are in proportion to the route time: at 60000 they are the defaults.
  * Each line of input is a command (see main) and is answered by the ledger, as a line of JSON.
  */
@@ -114,6 +114,7 @@ public class Application {
         suffix = a[1];
         int rate = Integer.parseInt(a[2]);
         routeMs = Integer.parseInt(a[3]);
+        boolean areBoth5 = Boolean.parseBoolean(a[4]);
         if (a.length > 5) signer = new AclClientRPCHook(new SessionCredentials(a[5], a[6]));
         System.setProperty("rocketmq.client.rebalance.waitInterval", "" + routeMs / 3);
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
@@ -127,7 +128,7 @@ public class Application {
         DefaultLitePullConsumer assigned = poll();
         DefaultMQPushConsumer broadcast = consume("broadcast", "two");
         Map<String, DefaultMQPushConsumer> stoppable = new HashMap<>(Map.of("nightly", consume("nightly", "three")));
-        if (Boolean.parseBoolean(a[4])) consume("pop", "one");
+        if (areBoth5) consume("pop", "one");
         TransactionMQProducer producer = producer();
         // The broadcasting consumer starts at the end of each queue, so sending waits for it.
         int queues = fetch(() -> producer.fetchPublishMessageQueues(topic(plain))).size();
@@ -135,7 +136,9 @@ public class Application {
         for (int i = 0; i < 10; i++) sendNext(producer, audit, false);
         for (Stream stream : withOrder) stream.queues = fetch(() -> producer.fetchPublishMessageQueues(topic(stream))).size();
         for (int i = 0; i < SENDERS; i++) new Thread(() -> sendForever(producer, plain, 0.6 * rate / SENDERS)).start();
-        for (Stream stream : List.of(ordered, ledger, batch, jobs)) new Thread(() -> sendForever(producer, stream, 0.1 * rate)).start();
+        for (Stream stream : withOrder) new Thread(() -> sendForever(producer, stream, 0.1 * rate)).start();
+        // The lite pull consumer of client 5 sends LITE_PULL_MESSAGE, which a 4.9 broker does not have.
+        if (areBoth5 || suffix.equals("4")) new Thread(() -> sendForever(producer, jobs, 0.1 * rate)).start();
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = input.readLine()) != null; System.out.println(ledger())) {
             String last = line.substring(line.indexOf(' ') + 1);
