@@ -8,11 +8,12 @@ missing() { echo "missing: $1. install with: $2" >&2; failed=1; }
 step() {
   local title=$1 start=$SECONDS status; shift
   printf 'setup: %s ' "$title" >&2
-  # `read` returns more than 128 when it times out.
-  status=$({ "$@" >"$log" 2>&1 && echo 0 || echo $?; } |
-    { until read -rt 5 code; [ $? -le 128 ]; do printf . >&2; done; echo "${code:-1}"; })
+  # `read` returns more than 128 when it times out, and may then have consumed input. It therefore only waits for the pipe to
+  # close, and the status takes another descriptor.
+  status=$({ { "$@" >"$log" 2>&1 7>&- && echo 0 >&7 || echo $? >&7; } |
+    until read -rt 5; [ $? -le 128 ]; do printf . >&2; done; } 7>&1)
   if [ "$status" = 0 ]; then echo " $((SECONDS - start)) s" >&2; else { echo " failed:"; tail -n 15 "$log"; } >&2; fi
-  return "$status"
+  return "${status:-1}"
 }
 
 # from_conda DIRECTORY PACKAGE=VERSION... -- PROGRAM...: copies prebuilt programs of conda-forge. Fails without micromamba.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
+use std::process::Command;
 
 use tempfile::TempDir;
 use tests::command::script;
@@ -102,4 +103,19 @@ fn a_missing_linter_fails_the_lint_and_is_named() {
     for linter in ["shellcheck", "yamllint", "eslint"] {
         assert!(errors.contains(linter), "{linter}: {errors}");
     }
+}
+
+/// On a busy machine, `read` can consume a line and still report a timeout. This `read` always does.
+#[test]
+fn a_step_keeps_its_status_when_it_ends_as_a_dot_is_due() {
+    let steps = "
+        . \"$0\"
+        log=/dev/null
+        read() { if builtin read -r _; then return 142; else return 1; fi; }
+        step passing true; echo $?
+        step failing sh -c 'exit 3'; echo $?";
+
+    let helpers = script("install.sh");
+    let output = Command::new("bash").args(["-c", steps]).arg(helpers.get_program()).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "0\n3\n", "{output:?}");
 }
