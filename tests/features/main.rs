@@ -1,0 +1,3 @@
+//! Never built; `Cargo.toml` says why.
+
+fn main() {}
