@@ -59,5 +59,5 @@ pub mod transactions;
 pub mod writes;
 
 pub use broker::Broker;
-pub use run::{AdminListeners, Listeners, RunError, Sockets, run, run_with_live_config};
+pub use run::{AdminListeners, Listeners, OpenSockets, RunError, Sockets, run, run_with_live_config};
 pub use settings::config::Config;

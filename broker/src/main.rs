@@ -4,7 +4,7 @@
 mod relay_command;
 
 use broker::settings::live_file::BaseConfig;
-use broker::{AdminListeners, Config, Listeners, Sockets};
+use broker::{AdminListeners, Config, Listeners, OpenSockets, Sockets};
 use clap::{Parser, Subcommand};
 use daemon::config::{Given, NamesrvVariable, ServerArguments};
 use daemon::startup::Startup;
@@ -110,7 +110,8 @@ fn main() -> anyhow::Result<()> {
         match server.live {
             Some(file) => {
                 let admin_listeners = AdminListeners::bind(&base.config).await?;
-                Ok(broker::run_with_live_config(base, file, admin_listeners, Sockets::bind, shutdown).await?)
+                let open_sockets: OpenSockets = Box::new(|config| Box::pin(Sockets::bind(config)));
+                Ok(broker::run_with_live_config(base, file, admin_listeners, open_sockets, shutdown).await?)
             }
             None => {
                 let listeners = Listeners::bind(&base.config).await?;

@@ -18,6 +18,7 @@ use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks::Tasks;
 use daemon::tls::{self, Tls};
+use futures::future::BoxFuture;
 use store::Store;
 use store::disk::mirror;
 use store::disk::real::RealDisk;
@@ -36,7 +37,7 @@ use crate::settings::live_watch::LiveWatch;
 use crate::{metadata, metrics, repair, schedule};
 use background::maintain_store;
 pub use error::RunError;
-pub use listeners::{AdminListeners, Listeners, Sockets};
+pub use listeners::{AdminListeners, Listeners, OpenSockets, Sockets};
 use serve::serve;
 
 /// Runs a broker until `shutdown`. It then rejects sends, unregisters from the name servers, sends its pending
@@ -45,37 +46,47 @@ use serve::serve;
 ///
 /// # Errors
 /// [`RunError`]; the broker has stopped.
-pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
-    let base = BaseConfig { given: config.to_properties(), config: config.clone() };
-    let Listeners { remoting, fast, ha, http, admin } = listeners;
-    let process = Process::start(base, Persistence::InMemory, AdminListeners { http, admin }, shutdown)?;
+#[inline(never)]
+pub fn run(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(async move {
+        let base = BaseConfig { given: config.to_properties(), config: config.clone() };
+        let Listeners { remoting, fast, ha, http, admin } = listeners;
+        let process = Process::start(base, Persistence::InMemory, AdminListeners { http, admin }, shutdown)?;
 
-    let identity = tokio::task::block_in_place(|| Identity::open(&config))?;
-    process.member.begin_recovery(identity);
-    process.run_broker(config, Sockets { clients: [remoting, fast], slaves: ha }).await
+        let identity = tokio::task::block_in_place(|| Identity::open(&config))?;
+        process.member.begin_recovery(identity);
+        process.run_broker(config, Sockets { clients: [remoting, fast], slaves: ha }).await
+    })
 }
 
 /// Runs a broker like [`run`], with live settings from a file, the admin port, or the copy last saved in its store.
 /// Without live settings, or with the wrong store, the process keeps running and reports why it is not ready. Once that
-/// is fixed, it serves clients on the sockets that `sockets` creates.
+/// is fixed, it serves clients on the sockets that `open_sockets` creates.
 ///
 /// # Errors
 /// [`RunError`]; the broker has stopped.
-pub async fn run_with_live_config(
+#[inline(never)]
+pub fn run_with_live_config(
     base: BaseConfig,
     file: PathBuf,
     listeners: AdminListeners,
-    sockets: impl AsyncFnOnce(&Config) -> Result<Sockets, RunError>,
+    open_sockets: OpenSockets,
     shutdown: Shutdown,
-) -> Result<(), RunError> {
-    let mut process = Process::start(base, Persistence::Durable, listeners, shutdown.clone())?;
-    let config = tokio::select! {
-        () = shutdown.wait() => return Ok(()),
-        config = process.wait_for_settings(file) => config?,
-    };
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(async move {
+        let mut process = Process::start(base, Persistence::Durable, listeners, shutdown.clone())?;
+        let config = tokio::select! {
+            () = shutdown.wait() => return Ok(()),
+            config = process.wait_for_settings(file) => config?,
+        };
 
-    let sockets = sockets(&config).await?;
-    process.run_broker(config, sockets).await
+        let sockets = open_sockets(&config).await?;
+        process.run_broker(config, sockets).await
+    })
 }
 
 /// The parts that run from process start: health, metrics and the admin port.

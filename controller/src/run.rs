@@ -12,6 +12,7 @@ use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks;
 use daemon::tls::{self, Port, Tls};
+use futures_util::future::BoxFuture;
 use remoting::Limits;
 use tokio::net::TcpListener;
 use tracing::info;
@@ -83,7 +84,17 @@ impl Listeners {
 ///
 /// # Errors
 /// [`RunError`]. The controller has stopped by then.
-pub async fn run(
+#[inline(never)]
+pub fn run(
+    config: Config,
+    live_file: Option<PathBuf>,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(run_until_shutdown(config, live_file, listeners, shutdown))
+}
+
+async fn run_until_shutdown(
     config: Config,
     live_file: Option<PathBuf>,
     listeners: Listeners,

@@ -3,6 +3,7 @@
 use daemon::addresses::bind_optional;
 use daemon::signals::Shutdown;
 use frontend::run::Process;
+use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tracing::info;
 
@@ -46,7 +47,20 @@ impl Listeners {
 ///
 /// # Errors
 /// [`RunError`]; all tasks have stopped by then.
-pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
+#[inline(never)]
+pub fn run(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(run_until_shutdown(config, listeners, shutdown))
+}
+
+async fn run_until_shutdown(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     let process = Process::start(&config, |state| info!("gateway {state}"))?;
     let gateway = Gateway::new(config, &process);

@@ -11,6 +11,7 @@ use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks::{Tasks, endless, named};
 use daemon::tls::{self, Port};
+use futures_util::future::BoxFuture;
 use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
@@ -81,7 +82,20 @@ impl Listeners {
 ///
 /// # Errors
 /// [`RunError`]. The server has stopped by then.
-pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
+#[inline(never)]
+pub fn run(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(run_until_shutdown(config, listeners, shutdown))
+}
+
+async fn run_until_shutdown(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     daemon::open_files::raise_limit();
     remoting::tls::dead_peers::set_timeout(config.dead_peer_timeout);

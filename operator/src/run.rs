@@ -8,6 +8,7 @@ use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks::{Tasks, named};
+use futures::future::BoxFuture;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
 use parking_lot::Mutex;
@@ -53,7 +54,16 @@ pub struct OperatorContext {
 ///
 /// # Errors
 /// The lease was lost to another operator or could not be renewed. The process must exit.
-pub async fn run(
+#[inline(never)]
+pub fn run(
+    arguments: RunArguments,
+    context: OperatorContext,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), leader::LeaseLost>> {
+    Box::pin(run_until_shutdown(arguments, context, shutdown))
+}
+
+async fn run_until_shutdown(
     arguments: RunArguments,
     context: OperatorContext,
     shutdown: Shutdown,

@@ -7,7 +7,7 @@ use daemon::signals::Shutdown;
 use daemon::tls::Port;
 use frontend::run::Process;
 pub use frontend::run::RunError;
-use futures::future::OptionFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use tokio::net::TcpListener;
 use tracing::{info, warn};
 
@@ -53,7 +53,20 @@ impl Listeners {
 ///
 /// # Errors
 /// [`RunError`]; all tasks have stopped by then.
-pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
+#[inline(never)]
+pub fn run(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> BoxFuture<'static, Result<(), RunError>> {
+    Box::pin(run_until_shutdown(config, listeners, shutdown))
+}
+
+async fn run_until_shutdown(
+    config: Config,
+    listeners: Listeners,
+    shutdown: Shutdown,
+) -> Result<(), RunError> {
     daemon::config::log_unknown(&config.unknown);
     let mut process = Process::start(&config, |state| info!("proxy {state}"))?;
     let handshake = Arc::new(Handshake::new(&config, &process.tls).map_err(RunError::Certificate)?);

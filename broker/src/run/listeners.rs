@@ -1,6 +1,7 @@
 //! The listening sockets of a broker.
 
 use daemon::addresses::{bind, bind_optional};
+use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 
 use super::error::RunError;
@@ -52,6 +53,9 @@ impl AdminListeners {
         })
     }
 }
+
+/// Opens a broker's [`Sockets`] once its settings are known.
+pub type OpenSockets = Box<dyn FnOnce(&Config) -> BoxFuture<'_, Result<Sockets, RunError>> + Send>;
 
 /// The sockets that are served while the broker is up.
 pub struct Sockets {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use broker::settings::live_file::BaseConfig;
-use broker::{AdminListeners, Sockets};
+use broker::{AdminListeners, OpenSockets, Sockets};
 use daemon::config::ConfigErrors;
 use daemon::logs::{LOG_FORMATS, LogFormat};
 use daemon::signals::Shutdown;
@@ -121,10 +121,10 @@ async fn run_broker(
     };
     let base_config = BaseConfig::without_live(settings).unwrap_or_else(exit_invalid_settings);
     let admin_listeners = AdminListeners::bind(&base_config.config).await?;
-    let sockets = async |config: &broker::Config| match ports {
-        Some(ports) => ports.listen(config).await,
-        None => Sockets::bind(config).await,
-    };
+    let sockets: OpenSockets = Box::new(|config| match ports {
+        Some(ports) => Box::pin(ports.listen(config)),
+        None => Box::pin(Sockets::bind(config)),
+    });
     let outcome = broker::run_with_live_config(base_config, live, admin_listeners, sockets, shutdown).await;
     if let Err(demoted @ broker::RunError::Demoted(_)) = &outcome {
         tracing::info!("{demoted}");

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use daemon::tasks;
+use futures::future::LocalBoxFuture;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -55,7 +56,12 @@ pub struct Console {
 /// Serves the console until shutdown. The cluster does not need to be running.
 ///
 /// The caller decides whether the login method is secure enough for the listener; see [`crate::Login::check`].
-pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) {
+#[inline(never)]
+pub fn run(options: Options, listener: TcpListener, shutdown: Shutdown) -> LocalBoxFuture<'static, ()> {
+    Box::pin(run_until_shutdown(options, listener, shutdown))
+}
+
+async fn run_until_shutdown(options: Options, listener: TcpListener, shutdown: Shutdown) {
     let console = Rc::new(Console {
         reader: Rc::new(Reader::new(
             options.routes.clone(),

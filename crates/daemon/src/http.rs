@@ -20,6 +20,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
+use futures_util::future::BoxFuture;
 use remoting::containment::{contain, contain_blocking};
 use remoting::port_limit::{Permit, PortLimit};
 use tls::{Acceptor, Socket};
@@ -51,14 +52,15 @@ pub async fn serve(listener: TcpListener, health: Health, metrics: Metrics) -> i
 }
 
 /// Serves `routes` with the connection limits of this module.
-pub(crate) async fn serve_bounded(
+#[inline(never)]
+pub(crate) fn serve_bounded(
     listener: TcpListener,
     acceptor: Acceptor,
     routes: Router,
-) -> io::Result<()> {
+) -> BoxFuture<'static, io::Result<()>> {
     let listener = BoundedListener { listener, acceptor, limit: PortLimit::new("HTTP", MAX_CONNECTIONS) };
     let routes = routes.layer(middleware::from_fn(respond_and_close));
-    axum::serve(listener, routes.into_make_service_with_connect_info::<Connection>()).await
+    Box::pin(axum::serve(listener, routes.into_make_service_with_connect_info::<Connection>()).into_future())
 }
 
 /// The connection of a request, available as [`ConnectInfo`].

@@ -5,6 +5,7 @@
 
 mod panics;
 
+use futures_util::future::BoxFuture;
 pub use remoting::containment::contain;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
@@ -36,6 +37,17 @@ impl Tasks {
         name: &'static str,
         may_return: impl FnOnce() -> bool + Send + 'static,
         task: impl Future<Output = ()> + Send + 'static,
+    ) -> AbortHandle {
+        self.spawn_boxed(name, Box::new(may_return), Box::pin(task))
+    }
+
+    /// Not generic, because Tokio generates tens of kilobytes of code for each type of future that is spawned.
+    #[inline(never)]
+    fn spawn_boxed(
+        &mut self,
+        name: &'static str,
+        may_return: Box<dyn FnOnce() -> bool + Send>,
+        task: BoxFuture<'static, ()>,
     ) -> AbortHandle {
         let cancelled = self.cancelled.clone();
         self.running.spawn(until(name, move || cancelled.is_triggered() || may_return(), task))

@@ -10,6 +10,7 @@ use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks::Tasks;
+use futures_util::future::BoxFuture;
 use settings::relay_ports::{Destination, destinations};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info};
@@ -27,7 +28,12 @@ const DRAIN_POLL: Duration = Duration::from_millis(20);
 ///
 /// # Errors
 /// A port cannot be bound.
-pub async fn run(config: Config, shutdown: Shutdown) -> Result<(), BindError> {
+#[inline(never)]
+pub fn run(config: Config, shutdown: Shutdown) -> BoxFuture<'static, Result<(), BindError>> {
+    Box::pin(run_until_shutdown(config, shutdown))
+}
+
+async fn run_until_shutdown(config: Config, shutdown: Shutdown) -> Result<(), BindError> {
     daemon::open_files::raise_limit();
     let relay = Arc::new(Relay::new(config));
     let config = &relay.config;

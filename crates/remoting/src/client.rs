@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, MAX_FRAME};
@@ -124,21 +125,24 @@ struct State {
 
 impl Client {
     /// Connects to `host:port`, at its last known addresses; see [`resolver`].
-    pub async fn connect(addr: &str, options: ClientOptions) -> Result<Client, CallError> {
-        let (stream, server) = open(addr, &options).await?;
-        let inner = Arc::new(Inner {
-            addr: addr.to_owned(),
-            options,
-            next_opaque: AtomicI32::new(0),
-            state: Mutex::default(),
-            queued: Notify::new(),
-            closed: Notify::new(),
-            aborted: Notify::new(),
-            kind: stream.kind(),
-            outdated: watch::Sender::new(false),
-        });
-        let task = JoinSet::from_iter([drive(stream, server, inner.clone())]);
-        Ok(Client { inner, _task: Arc::new(task) })
+    #[inline(never)]
+    pub fn connect(addr: &str, options: ClientOptions) -> BoxFuture<'_, Result<Client, CallError>> {
+        Box::pin(async move {
+            let (stream, server) = open(addr, &options).await?;
+            let inner = Arc::new(Inner {
+                addr: addr.to_owned(),
+                options,
+                next_opaque: AtomicI32::new(0),
+                state: Mutex::default(),
+                queued: Notify::new(),
+                closed: Notify::new(),
+                aborted: Notify::new(),
+                kind: stream.kind(),
+                outdated: watch::Sender::new(false),
+            });
+            let task = JoinSet::from_iter([drive(stream, server, inner.clone())]);
+            Ok(Client { inner, _task: Arc::new(task) })
+        })
     }
 
     /// Returns the server's address.

@@ -41,10 +41,10 @@ impl ManagedBroker {
         };
         let ((remoting, addr), (fast, _), (slaves, _)) = (bind().await, bind().await, bind().await);
         let ((http, http_addr), (admin, admin_addr)) = (bind().await, bind().await);
-        let sockets = async move |config: &broker::Config| {
+        let sockets: broker::OpenSockets = Box::new(move |config| {
             let slaves = (!config.live.is_slave()).then_some(slaves);
-            Ok(Sockets { clients: [remoting, fast], slaves })
-        };
+            Box::pin(async { Ok(Sockets { clients: [remoting, fast], slaves }) })
+        });
         let admin_listeners = AdminListeners { http: Some(http), admin: Some(admin) };
         let (shutdown, file) = (Shutdown::new(), dir.join("live.properties"));
         let task = tokio::spawn(broker::run_with_live_config(
