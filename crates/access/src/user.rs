@@ -161,6 +161,8 @@ pub struct StoredUsers {
     pub users: Vec<StoredUser>,
 }
 
+protocol::json_bodies!(StoredUsers);
+
 impl StoredUsers {
     /// Encrypts the list as a whole, which proves that a cluster member created it.
     pub fn seal(&self, keys: &Keyring) -> Option<Sealed> {

@@ -327,7 +327,7 @@ pub async fn ha_status(client: &Client) -> Result<HaRuntimeInfo, RequestError> {
 pub async fn body<T: JsonBody>(
     client: &Client,
     code: RequestCode,
-    header: &impl EncodeExt,
+    header: &(dyn EncodeExt + Sync),
 ) -> Result<T, RequestError> {
     Call { client, code, timeout: TIMEOUT }.json(header).await
 }
@@ -340,13 +340,17 @@ fn bound<'a>(queue: Queue<'a>) -> QueueBound<'a> {
 pub async fn call_ok(
     client: &Client,
     code: RequestCode,
-    header: &impl EncodeExt,
+    header: &(dyn EncodeExt + Sync),
     body: &[u8],
 ) -> Result<(), RequestError> {
     Call { client, code, timeout: TIMEOUT }.send_checked(header, body).await.map(drop)
 }
 
-async fn offset(client: &Client, code: RequestCode, header: &impl EncodeExt) -> Result<i64, RequestError> {
+async fn offset(
+    client: &Client,
+    code: RequestCode,
+    header: &(dyn EncodeExt + Sync),
+) -> Result<i64, RequestError> {
     let call = Call { client, code, timeout: TIMEOUT };
     let response = call.send_checked(header, &[]).await?;
     Ok(call.reply::<OffsetReply>(&response)?.offset)

@@ -69,10 +69,10 @@ pub struct Call<'a> {
 impl Call<'_> {
     /// Sends the request and returns the response, whatever its code. While the user is over a quota, it repeats the
     /// request for up to [`Client::quota_wait`].
-    pub async fn send(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
+    pub async fn send(&self, ext: &(dyn EncodeExt + Sync), body: &[u8]) -> Result<Response, RequestError> {
         let deadline = Instant::now() + self.client.quota_wait();
         loop {
-            let response = self.client.call(self.code, ext, body, self.timeout).await?;
+            let response = self.client.start_call(self.code, ext, body, self.timeout).await?;
             let is_over_quota = response.rejection() == Some(Rejection::RateQuota);
             if !is_over_quota || Instant::now() >= deadline {
                 return Ok(response);
@@ -82,7 +82,11 @@ impl Call<'_> {
     }
 
     /// Sends the request and turns any code but `SUCCESS` into an error.
-    pub async fn send_checked(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
+    pub async fn send_checked(
+        &self,
+        ext: &(dyn EncodeExt + Sync),
+        body: &[u8],
+    ) -> Result<Response, RequestError> {
         let response = self.send(ext, body).await?;
         match response.code {
             ResponseCode::SUCCESS => Ok(response),
@@ -91,7 +95,7 @@ impl Call<'_> {
     }
 
     /// Sends a request without a body, and decodes the JSON body of a successful response.
-    pub async fn json<T: JsonBody>(&self, ext: &impl EncodeExt) -> Result<T, RequestError> {
+    pub async fn json<T: JsonBody>(&self, ext: &(dyn EncodeExt + Sync)) -> Result<T, RequestError> {
         T::decode(&self.send_checked(ext, &[]).await?.body).map_err(|error| self.unreadable(error))
     }
 

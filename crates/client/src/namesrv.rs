@@ -178,7 +178,7 @@ pub async fn delete_topic(client: &Client, topic: &str, cluster: Option<&str>) -
 async fn body<T: JsonBody>(
     client: &Client,
     code: RequestCode,
-    header: &impl protocol::requests::EncodeExt,
+    header: &(dyn protocol::requests::EncodeExt + Sync),
 ) -> Result<T, RequestError> {
     Call { client, code, timeout: TIMEOUT }.json(header).await
 }

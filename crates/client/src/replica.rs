@@ -18,6 +18,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::{self, JsonBody};
 use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, NoFields, ViewMessage};
 use remoting::Client;
+use serde::de::DeserializeOwned;
 
 use crate::broker::{Queue, commit};
 use crate::error::{Call, RequestError, none_on};
@@ -261,11 +262,14 @@ fn table_call(client: &Client, code: RequestCode) -> Call<'_> {
     Call { client, code, timeout: TABLE_TIMEOUT }
 }
 
-async fn body<T: JsonBody + Send + 'static>(call: &Call<'_>) -> Result<T, RequestError> {
+async fn body<T: JsonBody + DeserializeOwned + Send + 'static>(call: &Call<'_>) -> Result<T, RequestError> {
     decode(call, call.send_checked(&NoFields, &[]).await?.body).await
 }
 
-async fn decode<T: JsonBody + Send + 'static>(call: &Call<'_>, body: Bytes) -> Result<T, RequestError> {
+async fn decode<T: JsonBody + DeserializeOwned + Send + 'static>(
+    call: &Call<'_>,
+    body: Bytes,
+) -> Result<T, RequestError> {
     let decoded = if body.len() <= MAX_DECODED_INLINE {
         T::decode(&body)
     } else {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use layout::QueueList;
 use parking_lot::Mutex;
 use protocol::bodies::route::{MASTER_ID, TopicRouteData};
@@ -173,7 +174,12 @@ impl Routes {
     }
 
     /// Fetches a route, bypassing the cache, and caches it.
-    pub async fn refresh(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
+    #[inline(never)]
+    pub fn refresh<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Result<Arc<Route>, RouteError>> {
+        Box::pin(self.fetch(topic))
+    }
+
+    async fn fetch(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
         let query = |client| async move { namesrv::topic_route(&client, topic).await };
         let response = self.call_name_server(query, |_| false).await;
         let data = match response {

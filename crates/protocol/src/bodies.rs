@@ -14,6 +14,7 @@ pub mod broker_member_group;
 pub mod broker_stats;
 pub mod check_client;
 pub mod cluster_info;
+mod codecs;
 pub mod connection;
 pub mod consume_queue;
 pub mod consumer_list;

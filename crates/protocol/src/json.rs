@@ -149,23 +149,38 @@ pub fn to_vec<T: Serialize + ?Sized>(body: &T, dialect: Dialect) -> Vec<u8> {
     write::to_vec(body, dialect).expect("plain data always has a json text")
 }
 
-/// Encodes and decodes a request or response body as JSON. Implemented for every serde type.
-pub trait JsonBody: Serialize + DeserializeOwned {
+/// Encodes and decodes a request or response body as JSON. [`json_bodies`](crate::json_bodies) implements it.
+#[diagnostic::on_unimplemented(note = "add `{Self}` to the list in crates/protocol/src/bodies/codecs.rs")]
+pub trait JsonBody: Sized {
     /// Encodes the body as Java RocketMQ does.
-    fn encode(&self) -> Vec<u8> {
-        to_vec(self, Dialect::Java)
-    }
+    fn encode(&self) -> Vec<u8>;
 
     /// Decodes the body leniently, to accept all client implementations.
     ///
     /// # Errors
     /// Every [`JsonError`].
-    fn decode(text: &[u8]) -> Result<Self, JsonError> {
-        from_slice(text)
-    }
+    fn decode(text: &[u8]) -> Result<Self, JsonError>;
 }
 
-impl<T: Serialize + DeserializeOwned> JsonBody for T {}
+/// Implements [`JsonBody`] for each of the types.
+///
+/// With a blanket implementation, every crate that reads a body would compile both of its decoders again.
+#[macro_export]
+macro_rules! json_bodies {
+    ($($body:ty),+ $(,)?) => {$(
+        impl $crate::json::JsonBody for $body {
+            #[inline(never)]
+            fn encode(&self) -> Vec<u8> {
+                $crate::json::to_vec(self, $crate::json::Dialect::Java)
+            }
+
+            #[inline(never)]
+            fn decode(text: &[u8]) -> Result<Self, $crate::json::JsonError> {
+                $crate::json::from_slice(text)
+            }
+        }
+    )+};
+}
 
 #[cfg(test)]
 mod tests;

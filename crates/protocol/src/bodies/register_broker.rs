@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::data_version::DataVersion;
 use super::topic_config::{TopicConfig, TopicConfigAndMappingSerializeWrapper, TopicFilterType};
 use super::topic_queue_mapping::TopicQueueMappingInfo;
-use crate::json::{self, JsonBody, JsonError};
+use crate::json::{self, Dialect, JsonBody, JsonError};
 
 /// Maximum decompressed size of a body, equal to the frame limit for a plain one.
 pub const MAX_INFLATED: u64 = 16 * 1024 * 1024;
@@ -75,7 +75,7 @@ impl RegisterBrokerBody {
         for topic in topics.topic_config_table.values() {
             put_text(&mut plain, encode_topic(topic).as_bytes());
         }
-        put_text(&mut plain, &self.filter_server_list.encode());
+        put_text(&mut plain, &json::to_vec(&self.filter_server_list, Dialect::Java));
         put_count(&mut plain, topics.topic_queue_mapping_info_map.len());
         for mapping in topics.topic_queue_mapping_info_map.values() {
             put_text(&mut plain, &mapping.encode());
@@ -158,7 +158,7 @@ impl Inflated<'_> {
 }
 
 fn encode_topic(topic: &TopicConfig) -> String {
-    let attributes = String::from_utf8(topic.attributes.encode()).unwrap_or_default();
+    let attributes = String::from_utf8(json::to_vec(&topic.attributes, Dialect::Java)).unwrap_or_default();
     let TopicConfig { topic_name, read_queue_nums, write_queue_nums, perm, topic_filter_type, .. } = topic;
     let filter = topic_filter_type.name();
     format!("{topic_name} {read_queue_nums} {write_queue_nums} {perm} {filter} {attributes}")

@@ -453,6 +453,7 @@ fn retry_policy_defaults_match_java() {
 #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(transparent)]
 struct Wrapped(ExponentialRetryPolicy);
+crate::json_bodies!(Wrapped);
 
 #[test]
 fn offsets() {
