@@ -1,10 +1,18 @@
 # Each target first calls tests/setup, which installs what it needs. docs/internals/testing.md describes the test targets.
-.PHONY: run test compat check lint fix bench e2e timed fuzz sim chaos registry images deploy dist generate
+.PHONY: run test compat check lint fix counts bench e2e timed fuzz sim chaos registry images deploy dist generate
 
 GANTRY_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gantry
 export PATH := $(GANTRY_CACHE)/bin:$(PATH):/usr/sbin:/sbin:/usr/local/go/bin
-# Always the whole workspace: with --package, dependencies get other features and are compiled again.
-NEXTEST = $(GANTRY_CACHE)/bin/cargo-nextest nextest run --workspace
+TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
+
+# The package `features` gives one crate the dependencies of the workspace's test build, so none is compiled again.
+# The package in cli/ is called gantry.
+PACKAGES = $(if $(CRATE),--package features --package '$(CRATE:cli=gantry)',--workspace)
+# The programs that tests start. Naming an example also makes Cargo enable the features of the test build.
+PROGRAMS = cargo build --workspace --bins --example load
+# Cargo builds only the programs of the selected packages, but the crate `tests` starts them all.
+PROGRAMS_OF_CRATE = $(if $(filter tests,$(CRATE)),$(PROGRAMS))
+NEXTEST = $(GANTRY_CACHE)/bin/cargo-nextest nextest run $(PACKAGES)
 # The filter goes through the environment, so that it may contain quotes.
 export ONLY
 SELECTED = $(NEXTEST) --ignore-default-filter --filterset "($$ONLY) - binary(e2e)" $(ARGS)
@@ -20,19 +28,19 @@ run: ## a local cluster; MANIFEST=FILE for another than the quickstart, ARGS=...
 	@echo 'This build is unoptimised. For a fast one, run: cargo install --locked --path cli'
 	cargo run --profile quick --package gantry -- up '$(MANIFEST)' $(ARGS)
 
-test: ## every test that needs only Rust; ONLY='package(store)' runs the tests of a nextest filter instead
+test: ## every test that needs only Rust; CRATE=store builds and tests one crate, ONLY='test(NAME)' selects tests, ARGS=--lib one binary
 	@tests/setup test
+	$(PROGRAMS_OF_CRATE)
 ifdef ONLY
 	$(SELECTED)
 else
-	cargo test --workspace --no-run
-	out=$$(cargo test --workspace --doc 2>&1) || { echo "$$out"; exit 1; }
 	@tests/disk-space
 	tests/without-tools $(NEXTEST) $(ARGS)
 endif
 
-compat: ## the tests with outside clients and tools, which it installs; ONLY as for make test
+compat: ## the tests with outside clients and tools, which it installs; CRATE, ONLY and ARGS as for make test
 	@tests/setup compat
+	$(PROGRAMS_OF_CRATE)
 ifdef ONLY
 	$(SELECTED)
 else
@@ -42,38 +50,46 @@ endif
 
 check: ## formatting, lints, layering; never writes
 	@$(MAKE) --no-print-directory lint
-	$(NEXTEST) --test repo --filterset 'test(/^layers::/)'
+	$(GANTRY_CACHE)/bin/cargo-nextest nextest run --workspace --test repo --filterset 'test(/^layers::/)'
 
-lint: ## the linters of all languages
+lint: ## the linters of all languages; CRATE=store runs those of Rust on one crate
 	@tests/setup check
-	cargo fmt --check
-	cargo clippy --workspace --all-targets -- $(DENY_WARNINGS)
+	cargo fmt --check $(PACKAGES:--workspace=--all)
+	tests/features/check
+	cargo clippy $(PACKAGES) --all-targets -- $(DENY_WARNINGS)
+ifndef CRATE
 	cargo deny --log-level error check bans licenses sources
 	tests/lint
+endif
 
-fix: ## formats, and applies clippy's suggestions
+fix: ## formats, and applies clippy's suggestions; CRATE as for make lint
 	@tests/setup check
-	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
+	cargo clippy $(PACKAGES) --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt
 
-bench: ## the benchmarks with their report; fails if an instruction count exceeds its threshold
-	@tests/setup run
+counts: ## the broker's instructions per send, pull and pop; fails if a count exceeds its threshold
+	@tests/setup counts
 	cargo build --release --package broker
-	cargo run --release --bin gantry -- bench all --check crates/bench/bars.json \
-	  --servers $(or $(CARGO_TARGET_DIR),target)/release
+	$(PROGRAMS)
+	$(TARGET)/debug/gantry bench instructions --check crates/bench/bars.json --servers $(TARGET)/release $(ARGS)
+
+bench: ## the timed benchmarks and the instruction counts, with their report; builds all servers as for a release
+	@tests/setup counts
+	cargo build --release --package broker
+	cargo run --release --bin gantry -- bench all --check crates/bench/bars.json --servers $(TARGET)/release
 
 e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_KEEP=1 leaves it up
 	@tests/kube/kube can
 	@tests/setup e2e
-	cargo test --workspace --no-run
+	$(PROGRAMS)
 	cargo test --workspace --test e2e
 
 timed: ## the tests with upper bounds on time, one at a time; needs a quiet machine
 	@tests/setup compat
 	cargo build --release --package gateway --package broker
 	TIMED=1 \
-	  GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
-	  GANTRY_BROKER=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-broker \
+	  GANTRY_GATEWAY=$(TARGET)/release/gantry-gateway \
+	  GANTRY_BROKER=$(TARGET)/release/gantry-broker \
 	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
 sim: ## the simulations of failover and of the archive with many new seeds; SEED=N for the first one
@@ -107,20 +123,21 @@ dist: ## packages in target/dist: the command as a tarball and for Debian, the c
 generate: ## the definitions of the kinds and their references; the page on troubleshooting; charts and deploy/kubernetes
 	@tests/setup generate
 	@mkdir -p target
-	cargo run --quiet --package manifest --example definition > target/definition.yaml
+	$(PROGRAMS) --examples
+	$(TARGET)/debug/examples/definition > target/definition.yaml
 	mv target/definition.yaml crates/manifest/crds/rocketmqclusters.yaml
-	cargo run --quiet --package manifest --example reference > target/page.md
+	$(TARGET)/debug/examples/reference > target/page.md
 	mv target/page.md docs/reference/manifest.md
-	cargo run --quiet --package manifest --example definition documents > target/definition.yaml
+	$(TARGET)/debug/examples/definition documents > target/definition.yaml
 	mv target/definition.yaml crates/manifest/crds/documents.yaml
-	cargo run --quiet --package manifest --example reference documents > target/page.md
+	$(TARGET)/debug/examples/reference documents > target/page.md
 	mv target/page.md docs/reference/custom-resources.md
-	cargo run --quiet --package settings --example settings_reference > target/page.md
+	$(TARGET)/debug/examples/settings_reference > target/page.md
 	mv target/page.md docs/reference/settings.md
-	cargo run --quiet --package planner --example troubleshooting > target/page.md
+	$(TARGET)/debug/examples/troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
-	cargo run --quiet --bin gantry -- reference > target/page.md
+	$(TARGET)/debug/gantry reference > target/page.md
 	mv target/page.md docs/reference/cli.md
-	cargo run --quiet --package proxy --example generate > target/v2.rs
+	$(TARGET)/debug/examples/generate > target/v2.rs
 	mv target/v2.rs proxy/src/v2.rs
 	charts/generate

@@ -1,3 +1,1 @@
 //! Never built; `Cargo.toml` says why.
-
-fn main() {}

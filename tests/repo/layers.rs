@@ -345,7 +345,7 @@ pub struct Member {
     has_program: bool,
 }
 
-/// The members of the workspace as their `Cargo.toml` files declare them.
+/// The members of the workspace as their `Cargo.toml` files declare them, except `features`, which has no code.
 pub fn workspace() -> Vec<Member> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let output = Command::new(cargo)
@@ -355,7 +355,8 @@ pub fn workspace() -> Vec<Member> {
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    metadata["packages"].as_array().unwrap().iter().map(member).collect()
+    let packages = metadata["packages"].as_array().unwrap();
+    packages.iter().filter(|package| package["name"] != "features").map(member).collect()
 }
 
 fn member(package: &serde_json::Value) -> Member {

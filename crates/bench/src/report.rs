@@ -95,7 +95,7 @@ impl Report {
 
     /// Returns the header line with the machine and the Gantry version.
     pub fn headline(&self) -> String {
-        let debug = if cfg!(debug_assertions) { "; DEBUG BUILD, figures mean nothing" } else { "" };
+        let debug = if cfg!(debug_assertions) { "; DEBUG BUILD of gantry, times mean nothing" } else { "" };
         let servers = self.servers.as_ref().map(|path| format!("; broker from {path}")).unwrap_or_default();
         format!("host {}; gantry {}{servers}{debug}", self.machine, self.version)
     }
