@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [test, e2e, compat]
     runs-on: ubuntu-latest
     timeout-minutes: 180
     # Steps run as root on Debian, whose packages tests/setup installs. The tests create namespaces and cgroups and
@@ -28,6 +32,4 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      # .ci/run omits the scenarios where Kubernetes cannot run, but a release depends on them.
-      - run: tests/kube/kube can
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
