@@ -3,6 +3,8 @@
 services:
   gantry:
     image: gantry-dev:0.3.0
+    # No registry has this image. Compose builds it if it is missing, and again with --build.
+    pull_policy: never
     build: { context: ., target: dev }
     # Published on the loopback address only, because the cluster has no access control.
     ports:

@@ -12,6 +12,10 @@ public final class GantryContainer extends GenericContainer<GantryContainer> {
 
     public GantryContainer(String image) {
         super(image);
+        // A name without a slash is a local build. If it is missing, Testcontainers would look for it on Docker Hub.
+        if (!image.contains("/")) {
+            withImagePullPolicy(name -> false);
+        }
         withExposedPorts(NAME_SERVER, BROKER, PROXY);
         waitingFor(Wait.forLogMessage("Cluster .* is ready.*\\n", 1));
     }
