@@ -30,6 +30,7 @@ jobs:
           - chaos PART=failover
           - chaos PART=system
           - chaos PART=compat
+          - chaos PART=docker
           - chaos PART=e2e
           - chaos PART=e2e-release
           - chaos PART=pauses
