@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use client::{Client, Connections, RequestError, replica};
 use daemon::health::Health;
 use protocol::bodies::join::LogRange;
+use remoting::ticks;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
@@ -99,7 +100,10 @@ pub async fn run(broker: Arc<Broker>) {
     let store = &broker.store;
     let mut reported = 0;
     loop {
-        let _ = timeout(RETRY_INTERVAL, store.damage_found()).await;
+        tokio::select! {
+            () = store.damage_found() => {}
+            () = ticks::next(RETRY_INTERVAL) => {}
+        }
 
         let found = store.damaged();
         if !found.is_empty() {
@@ -115,7 +119,7 @@ pub async fn run(broker: Arc<Broker>) {
         if std::mem::replace(&mut reported, store.repaired_bytes()) < reported {
             broker.repairs.on_repaired(Instant::now());
         }
-        blocking(|| broker.repairs.refresh_log_damage(store));
+        broker.repairs.refresh_log_damage(store);
     }
 }
 

@@ -29,6 +29,7 @@ use protocol::message::NewRecord;
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
 use remoting::shares::Exceeded;
+use remoting::ticks;
 use store::{Batch, RoleGeneration};
 use tokio::sync::watch;
 use tokio::task::yield_now;
@@ -297,7 +298,7 @@ pub async fn deliver(
 /// Maintains the run files periodically, on masters and slaves.
 pub async fn maintain_runs(replica: &Replica, timers: &Timers) {
     loop {
-        sleep(RUN_MAINTENANCE_INTERVAL).await;
+        ticks::next(RUN_MAINTENANCE_INTERVAL).await;
         let failed = |e: &io::Error| warn!("cannot update the timer index, retrying: {e}");
         while let Ok(true) = blocking(|| timers.maintain_runs(replica)).inspect_err(failed) {
             yield_now().await;

@@ -14,6 +14,7 @@ use daemon::admin::{MAX_CONFIG_SIZE, constant_time_eq, read_token};
 use daemon::config::{self, Problem, Reader};
 use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
+use remoting::ticks;
 use tracing::{info, warn};
 
 use crate::config::{Config, Live};
@@ -154,7 +155,7 @@ impl Settings {
             let problems: Vec<_> = results.into_iter().filter_map(Result::err).collect();
             problems.iter().filter(|why| !logged.contains(*why)).for_each(|why| warn!("{why}"));
             logged = problems;
-            tokio::time::sleep(POLL_INTERVAL).await;
+            ticks::next(POLL_INTERVAL).await;
         }
     }
 

@@ -15,6 +15,7 @@ use futures_util::future::BoxFuture;
 use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
+use remoting::ticks;
 use tokio::net::TcpListener;
 use tracing::{info, warn};
 
@@ -216,7 +217,7 @@ async fn warm_up(server: &NameServer, known: &KnownBrokers, health: &Health) {
 /// See [`crate::standby`].
 async fn disconnect_clients_without_brokers(server: Arc<NameServer>) {
     loop {
-        tokio::time::sleep(STANDBY_POLL_INTERVAL).await;
+        ticks::next(STANDBY_POLL_INTERVAL).await;
         let now = tokio::time::Instant::now().into_std();
         let clients = server.route_clients.on_tick(server.has_brokers(), now);
         if clients > 0 {

@@ -18,6 +18,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remoting::ticks;
+
 use super::moves::MOVE_TOKEN;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
@@ -48,7 +50,7 @@ pub struct Review {
 pub async fn run(broker: Arc<Broker>) {
     let mut was_master_at = Instant::now();
     for turn in 0.. {
-        tokio::time::sleep(INTERVAL).await;
+        ticks::next(INTERVAL).await;
         if broker.role.is_master() {
             was_master_at = Instant::now();
         }

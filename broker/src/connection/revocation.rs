@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Mode;
+use remoting::ticks;
 
 use crate::broker::Broker;
 use crate::clock::blocking;
@@ -21,7 +22,10 @@ pub async fn run(broker: Arc<Broker>) {
     // Each change is applied twice, because a request that was authorized just before it may still be running.
     let mut seen = [None; 2];
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        // The second application needs the whole interval.
+        let pause = if seen[0] == seen[1] { ticks::next(INTERVAL) } else { tokio::time::sleep(INTERVAL) };
+        pause.await;
+
         let generation = (authorizer.mode() == Mode::Enforce).then(|| authorizer.generation());
         if generation.is_some() && generation != seen[0] {
             blocking(|| revoke(&broker));

@@ -17,6 +17,7 @@ use protocol::message::{NewRecord, Record};
 use protocol::names::{MAX_RETRY_TOPIC, retry_topic};
 use protocol::pop::Source;
 use protocol::properties::{self, MAX_PROPERTIES, names};
+use remoting::ticks;
 use store::{Batch, Queue, RoleGeneration};
 use tokio::time::sleep;
 use tracing::{debug, info};
@@ -69,7 +70,7 @@ pub async fn run(broker: &Broker, generation: RoleGeneration) {
             broker.failover.iter().for_each(|failover| failover.leave());
         }
         if moved.is_empty() {
-            sleep(INTERVAL).await;
+            ticks::next(INTERVAL).await;
             continue;
         }
 

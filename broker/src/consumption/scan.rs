@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use protocol::names::RETRY_PREFIX;
 use protocol::names::is_system_group;
+use remoting::ticks;
 use tokio::time::sleep;
 
 use super::deleted_unread;
@@ -26,7 +27,7 @@ pub async fn run(broker: &Broker) {
     loop {
         let begin = broker.store.begin();
         if begin == 0 || (begin == scanned_begin && scanned_at.elapsed() < MAX_INTERVAL) {
-            sleep(POLL_INTERVAL).await;
+            ticks::next(POLL_INTERVAL).await;
             continue;
         }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use protocol::message::{self, Decoded};
 use protocol::mqtt::Message;
 use protocol::properties::{self, names};
+use remoting::ticks;
 use tracing::{error, warn};
 
 use super::change::{Change, ConnectionId, Retained};
@@ -48,7 +49,7 @@ pub async fn run(broker: Arc<Broker>) {
         if !broker.role.is_master() || !journal::exists(&broker.store) {
             // Frees the state of a former master.
             let _ = broker.mqtt.with_state(&broker, |_, _| ());
-            tokio::time::sleep(IDLE_TICK).await;
+            ticks::next(IDLE_TICK).await;
             continue;
         }
 

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use remoting::ticks;
 use tokio::sync::watch;
 use tracing::warn;
 
@@ -19,13 +20,9 @@ pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
     let mut swept = Instant::now();
     let mut is_failing = false;
     while let Ok(state) = context.pop.state(context) {
-        let mut pause = if state.is_empty() { SWEEP_INTERVAL } else { REVIVE_INTERVAL };
-        if state.in_flight() > 0
+        let has_more = state.in_flight() > 0
             && is_serving(context)
-            && blocking(|| revive::round(context, &state, now_ms()))
-        {
-            pause = Duration::ZERO;
-        }
+            && blocking(|| revive::round(context, &state, now_ms()));
 
         if !state.is_empty() && saved.elapsed() >= context.config.ha.offset_interval {
             saved = Instant::now();
@@ -36,14 +33,16 @@ pub async fn run(context: &PopContext<'_>, mut ended: watch::Receiver<bool>) {
             is_failing = failure.is_some();
         }
 
-        if swept.elapsed() >= SWEEP_INTERVAL {
+        if state.is_empty() || swept.elapsed() >= SWEEP_INTERVAL {
             swept = Instant::now();
             context.pop.polling.sweep();
         }
 
+        let interval = if state.is_empty() { SWEEP_INTERVAL } else { REVIVE_INTERVAL };
+        let pause = if has_more { tokio::time::sleep(Duration::ZERO) } else { ticks::next(interval) };
         tokio::select! {
             _ = ended.wait_for(|ended| *ended) => return,
-            () = tokio::time::sleep(pause) => {}
+            () = pause => {}
         }
     }
 }

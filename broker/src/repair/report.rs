@@ -13,6 +13,7 @@ use store::disk::real::RealDisk;
 use store::{Store, Unreadable};
 use tracing::{error, info};
 
+use crate::clock::blocking;
 use crate::replica::Replica;
 use crate::role::state::Role;
 use crate::settings::config::Config;
@@ -153,7 +154,7 @@ impl Repairs {
         self.state.lock().repaired = Some(now);
     }
 
-    /// Updates and logs the description of log damage that could not be repaired. Blocks on disk I/O.
+    /// Updates and logs the description of log damage that could not be repaired.
     pub(super) fn refresh_log_damage(&self, store: &Store) {
         let found = (store.damaged_without_copy(), store.first_hole());
         if self.state.lock().described == found {
@@ -161,7 +162,7 @@ impl Repairs {
         }
 
         let warning = (!found.0.is_empty() || found.1.is_some()).then(|| {
-            let unreadable = store.unreadable(MAX_LOGGED);
+            let unreadable = blocking(|| store.unreadable(MAX_LOGGED));
             let warning = Warning::LogDamaged(LogDamage {
                 is_repaired: found.0.is_empty(),
                 unreadable: unreadable.iter().take(MAX_LISTED).map(describe).collect(),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use daemon::health::Health;
 use daemon::tasks::{Tasks, injection_point};
+use remoting::ticks;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -121,7 +122,7 @@ async fn persist_offsets(broker: Arc<Broker>) {
 async fn record_features(broker: Arc<Broker>) {
     loop {
         crate::clock::blocking(|| broker.record_features());
-        tokio::time::sleep(FEATURE_INTERVAL).await;
+        ticks::next(FEATURE_INTERVAL).await;
     }
 }
 
@@ -136,7 +137,7 @@ async fn replicate_offsets(broker: Arc<Broker>) {
 /// Periodically releases to retention the segments that no longer hold scheduled messages.
 async fn update_retention_hold(broker: Arc<Broker>) {
     loop {
-        tokio::time::sleep(RETENTION_HOLD_INTERVAL).await;
+        ticks::next(RETENTION_HOLD_INTERVAL).await;
         crate::clock::blocking(|| schedule::retention::update_hold(&broker));
     }
 }

@@ -1,12 +1,13 @@
 //! Polls the live settings file once a second and submits it when it changes. Compares contents, because timestamps and
 //! inodes are unreliable in a mounted ConfigMap.
 
-use std::io;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::AsyncReadExt;
+use remoting::ticks;
 use tracing::warn;
 
 use crate::lifecycle::Member;
@@ -34,14 +35,19 @@ impl LiveWatch {
     /// Polls the file until the future is dropped.
     pub async fn run(mut self, member: Arc<Member>) {
         loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            ticks::next(POLL_INTERVAL).await;
             self.poll(&member).await;
         }
     }
 
     /// Reads the file and submits its text if it changed.
     pub async fn poll(&mut self, member: &Arc<Member>) {
-        let text = match self.read().await {
+        let file = self.file.clone();
+        let saver = member.clone();
+        // One call does all the work of a poll that finds no change, because each call wakes two threads.
+        let polled = tokio::task::spawn_blocking(move || read(&file).inspect(|_| saver.retry_save()));
+
+        let text = match polled.await.unwrap_or_else(|e| Err(e.into())) {
             Ok(text) => text.filter(|text| self.seen.as_ref() != Some(text)),
             Err(e) => {
                 let reason = e.to_string();
@@ -54,33 +60,26 @@ impl LiveWatch {
         };
 
         self.unreadable = None;
+        let Some(text) = text else { return };
+        self.seen = Some(text.clone());
+
         let member = member.clone();
         let from = self.file.display().to_string();
-        self.seen = text.clone().or(self.seen.take());
-
-        let work = move || {
-            if let Some(text) = text {
-                // The member logs a rejection itself.
-                let _ = member.submit(&text, &from);
-            }
-            member.retry_save();
-        };
-        // Fails only on a panic, which is already reported.
-        let _ = tokio::task::spawn_blocking(work).await;
+        // The member logs a rejection itself, and a panic is already reported.
+        let _ = tokio::task::spawn_blocking(move || _ = member.submit(&text, &from)).await;
     }
+}
 
-    /// Returns the file's text, if there is one.
-    async fn read(&self) -> io::Result<Option<String>> {
-        let file = match tokio::fs::File::open(&self.file).await {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file?,
-        };
+/// Returns the file's text, if there is one.
+fn read(path: &Path) -> io::Result<Option<String>> {
+    let file = match File::open(path) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
 
-        let mut text = String::new();
-        file.take(MAX_FILE + 1).read_to_string(&mut text).await?;
-        if text.len() as u64 > MAX_FILE {
-            return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
-        }
-        Ok(Some(text))
+    let text = io::read_to_string(file.take(MAX_FILE + 1))?;
+    if text.len() as u64 > MAX_FILE {
+        return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
     }
+    Ok(Some(text))
 }

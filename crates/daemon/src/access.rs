@@ -19,6 +19,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
 use protocol::signature::{ACCESS_KEY, Signer};
+use remoting::ticks;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -72,7 +73,7 @@ impl Access {
     pub async fn watch(self: Arc<Self>) {
         let mut logged = Vec::new();
         for poll in 1.. {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            ticks::next(POLL_INTERVAL).await;
             if self.settings != Settings::default() {
                 let access = self.clone();
                 let problems = tokio::task::spawn_blocking(move || access.reload()).await.unwrap_or_default();

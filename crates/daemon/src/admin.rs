@@ -6,7 +6,7 @@
 //! a trait.
 
 use std::hint::black_box;
-use std::io;
+use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +22,6 @@ use axum::routing::{get, post, put};
 use parking_lot::Mutex;
 use remoting::LogRateLimiter;
 use tls::{Port, Tls};
-use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 use tracing::info;
 
@@ -257,8 +256,14 @@ async fn check_token(
 /// # Errors
 /// The file cannot be read, or is empty.
 pub async fn read_token(token: &Path) -> io::Result<Vec<u8>> {
-    let mut expected = Vec::new();
-    tokio::fs::File::open(token).await?.take(MAX_TOKEN_SIZE).read_to_end(&mut expected).await?;
+    let path = token.to_owned();
+    // `tokio::fs` would switch threads for each system call, and controllers poll this file.
+    let read = move || {
+        let mut bytes = Vec::new();
+        std::fs::File::open(path)?.take(MAX_TOKEN_SIZE).read_to_end(&mut bytes).map(|_| bytes)
+    };
+    let expected = tokio::task::spawn_blocking(read).await??;
+
     let expected = expected.trim_ascii();
     if expected.is_empty() {
         return Err(io::Error::other("the file is empty"));
@@ -287,7 +292,7 @@ fn text_response(status: StatusCode, reason: &str) -> Response {
 mod tests {
     use super::*;
     use std::net::SocketAddr;
-    use tokio::io::AsyncWriteExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpStream;
 
     struct Process;

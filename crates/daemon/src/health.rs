@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use remoting::ticks;
 use tokio::time::Instant;
 
 use crate::signals::Shutdown;
@@ -63,10 +64,9 @@ impl Health {
     /// Records heartbeats until `shutdown`, which shows that the runtime is responsive. Spawn it only after recovery,
     /// because during recovery only progress counts.
     pub async fn run_heartbeat(self, shutdown: Shutdown) {
-        let mut tick = tokio::time::interval(HEARTBEAT_INTERVAL);
         while !shutdown.is_triggered() {
-            tick.tick().await;
             self.beat();
+            ticks::next(HEARTBEAT_INTERVAL).await;
         }
     }
 

@@ -19,6 +19,7 @@
 //! - `open_files`: derives the connection limit from the limit on open files
 //! - [`networks`]: the networks that are allowed to send a PROXY header
 //! - `handshake`: the PROXY header and the TLS handshake, before the first frame
+//! - [`ticks`]: lets the periodic checks of a process share their wake-ups
 //! - `clock`: [`now_ms`], for the timestamps in requests
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -46,6 +47,7 @@ pub mod resolver;
 pub mod server;
 pub mod shares;
 mod slots;
+pub mod ticks;
 pub mod wake_chain;
 
 pub use client::{CallError, Client, ClientOptions};

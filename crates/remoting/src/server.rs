@@ -11,7 +11,6 @@ use protocol::frame::FrameView;
 use tls::{Acceptor, Kind, Reason};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{Id, JoinSet};
-use tokio::time::MissedTickBehavior;
 use tracing::{debug, info, warn};
 
 use crate::Shutdown;
@@ -25,6 +24,7 @@ use crate::log_limit::LogRateLimiter;
 use crate::mailbox::Mailbox;
 use crate::open_files::{CHECK_INTERVAL, OpenFiles};
 use crate::slots::{Capacity, PeerClass};
+use crate::ticks;
 use crate::wake_chain::chained;
 
 /// How long the listener pauses after a failed accept.
@@ -158,8 +158,7 @@ pub async fn serve_tls(
         accept_error_log: LogRateLimiter::default(),
         silent_log: LogRateLimiter::default(),
     };
-    let mut check_interval = tokio::time::interval(CHECK_INTERVAL);
-    check_interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut check = std::pin::pin!(ticks::next(CHECK_INTERVAL));
     loop {
         let accepted = tokio::select! {
             _ = shutdown.wait_for(|stop| *stop) => break,
@@ -169,7 +168,8 @@ pub async fn serve_tls(
                 state.handles.remove(&id);
                 continue;
             }
-            _ = check_interval.tick() => {
+            () = &mut check => {
+                check.set(ticks::next(CHECK_INTERVAL));
                 state.enforce_limits();
                 state.enforce_tls();
                 continue;

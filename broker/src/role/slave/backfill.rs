@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
+use remoting::ticks;
 use store::Epoch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -26,7 +27,7 @@ pub(super) async fn run(master: &MasterContext<'_>) -> Infallible {
     let size = broker.config.segment_bytes;
 
     loop {
-        sleep(CHECK_INTERVAL).await;
+        ticks::next(CHECK_INTERVAL).await;
         // Require space for one more segment, or retention would delete this one when the next is created.
         while let Some(base) = store.begin().checked_sub(size)
             && link.master_begin().is_some_and(|begin| base >= begin)
