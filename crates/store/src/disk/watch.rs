@@ -1,8 +1,12 @@
 //! Detects stalled or failing disk I/O, without locks or clock reads on the hot path.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
+
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
 /// How long the disk is reported as failing after a failed write.
 const FAILURE_WINDOW: Duration = Duration::from_secs(10);
@@ -14,33 +18,63 @@ pub struct Activity {
     generation: AtomicUsize,
     in_progress: [AtomicUsize; 2],
     failures: AtomicU64,
+    /// Whether the next operation must notify `begun`.
+    is_awaited: AtomicBool,
+    begun: Notify,
 }
 
 impl Activity {
     /// Creates a tracker with no operations in flight.
     pub const fn new() -> Activity {
-        let in_progress = [AtomicUsize::new(0), AtomicUsize::new(0)];
-        Activity { generation: AtomicUsize::new(0), in_progress, failures: AtomicU64::new(0) }
+        Activity {
+            generation: AtomicUsize::new(0),
+            in_progress: [AtomicUsize::new(0), AtomicUsize::new(0)],
+            failures: AtomicU64::new(0),
+            is_awaited: AtomicBool::new(false),
+            begun: Notify::const_new(),
+        }
+    }
+
+    /// Returns a future that completes when the next operation begins, or `None` while one is in progress. Until it
+    /// completes, no stall or failure can be added to what a poll after this call has found.
+    pub fn next_operation(&self) -> Option<Notified<'_>> {
+        let begun = self.begun.notified();
+        // `run` accesses the two values in the opposite order, so at least one side sees the other's write.
+        self.is_awaited.store(true, SeqCst);
+        self.in_progress.iter().all(|count| count.load(SeqCst) == 0).then_some(begun)
     }
 
     /// Runs an operation that may hang.
     #[inline]
     pub fn run<T>(&self, operation: impl FnOnce() -> T) -> T {
         let in_progress = &self.in_progress[self.generation.load(Relaxed) % 2];
-        in_progress.fetch_add(1, Relaxed);
+        in_progress.fetch_add(1, SeqCst);
+        if self.is_awaited.load(SeqCst) {
+            self.notify();
+        }
+
         let result = operation();
-        in_progress.fetch_sub(1, Relaxed);
+        in_progress.fetch_sub(1, SeqCst);
         result
     }
 
     /// Runs a write or a sync and counts failures. Running out of space does not count.
     #[inline]
     pub fn write<T>(&self, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        self.run(operation).inspect_err(|e| {
-            if !matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                self.failures.fetch_add(1, Relaxed);
-            }
+        // Counted before the operation ends, so that an observer that finds none in progress also finds the failure.
+        self.run(|| {
+            operation().inspect_err(|e| {
+                if !matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+                    self.failures.fetch_add(1, Relaxed);
+                }
+            })
         })
+    }
+
+    #[cold]
+    fn notify(&self) {
+        self.is_awaited.store(false, SeqCst);
+        self.begun.notify_waiters();
     }
 }
 
@@ -53,8 +87,8 @@ pub struct DiskHealth {
     pub failing: bool,
 }
 
-/// Derives the disk's health from an [`Activity`], which it should poll several times a second. Use only one observer
-/// per activity.
+/// Derives the disk's health from an [`Activity`], which it should poll several times a second while operations run.
+/// Use only one observer per activity.
 #[derive(Debug)]
 pub struct Observer {
     generation_began: Instant,
