@@ -227,7 +227,8 @@ impl SyncSet {
         self.confirmed
     }
 
-    /// Checks which slaves outside the set have kept up long enough to join. Call several times a second.
+    /// Checks which slaves outside the set have kept up long enough to join. Call several times a second, except
+    /// before [`SyncSet::settled_until`].
     pub fn on_tick(&mut self, now: Instant) {
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
         let is_needed = healthy < self.policy.min_in_sync;
@@ -249,6 +250,26 @@ impl SyncSet {
                 slave.near_since = None;
             }
         }
+    }
+
+    /// Returns a time before which the master stays writable and wants no change of the set, whatever is appended or
+    /// reported. It holds until the next assignment, connect or disconnect. Returns `None` if there is no such time.
+    pub fn settled_until(&self, now: Instant) -> Option<Instant> {
+        // A suspend of the machine ends a lease at any time.
+        if self.needs_lease() || self.check_writable(now).is_err() || self.decide_change(now).is_some() {
+            return None;
+        }
+
+        // A slave that has the whole log now cannot be late any sooner.
+        let mut until = now + MAX_ACK_DELAY;
+        for (member, slave) in self.slaves.iter().filter(|(_, slave)| slave.connection.is_some()) {
+            let is_full_member = self.group.set.contains(member) && !self.group.unclean.contains(member);
+            if !is_full_member || slave.sync.acked() < self.own.written {
+                return None;
+            }
+            until = until.min(slave.last_report + self.report_timeout());
+        }
+        Some(until)
     }
 
     /// Checks that a record appended now can be expected to be confirmed.
@@ -419,6 +440,46 @@ mod tests {
             self.set.on_tick(self.now);
             self.set.propose_change(self.now).map(|change| change.set.into_iter().collect())
         }
+    }
+
+    /// Returns a group whose two slaves are in the set and have the whole log.
+    fn settled() -> Scenario {
+        let mut scenario = Scenario::new(2, &[0, 1, 2]);
+        scenario.connect(1, 100);
+        scenario.connect(2, 100);
+        scenario
+    }
+
+    #[test]
+    fn a_settled_set_stays_writable_until_a_slave_can_be_late_or_silent() {
+        for (silent_ms, settled_ms) in [(0, 1_000), (2_000, 1_000), (2_700, 300)] {
+            let mut scenario = settled();
+            scenario.now += Duration::from_millis(silent_ms);
+            let until = scenario.set.settled_until(scenario.now).unwrap();
+            assert_eq!(until - scenario.now, Duration::from_millis(settled_ms));
+
+            scenario.confirmed(200);
+            assert_eq!(scenario.proposal_after(settled_ms - 1), None);
+            assert_eq!(scenario.set.check_writable(scenario.now), Ok(()));
+            assert_eq!(scenario.proposal_after(2), Some(vec![0, 2]));
+        }
+    }
+
+    #[test]
+    fn a_set_is_not_settled_while_time_or_a_report_can_change_it() {
+        let assert_unsettled = |case: &str, event: fn(&mut Scenario)| {
+            let mut scenario = settled();
+            event(&mut scenario);
+            assert_eq!(scenario.set.settled_until(scenario.now), None, "{case}");
+        };
+
+        assert_unsettled("unacknowledged records", |it| _ = it.confirmed(200));
+        assert_unsettled("a disconnected member", |it| it.set.on_close(2));
+        assert_unsettled("silent members", |it| it.now += Duration::from_secs(3));
+        assert_unsettled("an unfit member", |it| it.set.on_unfit(&[2].into()));
+        assert_unsettled("a slave on probation", |it| it.assign(2, &[0, 1]));
+        assert_unsettled("a required lease", |it| it.set.policy.stop_without_lease = true);
+        assert_unsettled("an unclean member", |it| _ = it.set.group.unclean.insert(2));
     }
 
     #[test]

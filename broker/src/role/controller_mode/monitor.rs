@@ -3,17 +3,17 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use protocol::bodies::failover::Assignment;
 use replication::Confirmer;
-use tokio::time::sleep;
+use tokio::time::sleep_until;
 
 use super::failover::{Failover, ReplicaState, Route, UNREGISTERED};
 use super::standing::{Acting, Standing, Tracker, advance_set};
 use crate::broker::Broker;
 
-/// Interval at which a master checks its lease and its slaves' progress.
+/// Interval at which a master checks its lease and its slaves' progress, unless its sync state set is settled.
 const TICK: Duration = Duration::from_millis(50);
 
 /// Runs the monitor until the future is dropped.
@@ -42,7 +42,10 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
         let is_paused = *paused.borrow_and_update();
         let latest = assignment.borrow_and_update().clone();
 
-        tracker.on_change(confirmer.with(|set, now| advance_set(set, latest.as_ref(), now)).flatten());
+        let advanced =
+            confirmer.with(|set, now| (advance_set(set, latest.as_ref(), now), set.settled_until(now)));
+        let (change, settled_until) = advanced.unwrap_or_default();
+        tracker.on_change(change);
 
         let latest = latest.as_ref().map(|latest| &*latest.assignment);
         let standing = tracker.on_role(failover.member, latest, acting(broker, confirmer));
@@ -56,8 +59,10 @@ async fn update_replica_state(broker: &Broker, failover: &Failover, confirmer: &
             failover.heartbeat_now.notify_one();
         }
 
+        let is_writable = standing == Standing::Master(Ok(()));
+        let next_check = settled_until.filter(|_| is_writable).unwrap_or_else(|| Instant::now() + TICK);
         tokio::select! {
-            () = sleep(TICK), if broker.role.is_master() => {}
+            () = sleep_until(next_check.into()), if broker.role.is_master() => {}
             () = confirmer.slaves_changed.notified() => {}
             Ok(()) = role.changed() => {}
             Ok(()) = link.changed() => {}
