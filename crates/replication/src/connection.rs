@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
-use remoting::wake_chain;
+use remoting::{ticks, wake_chain};
 use store::ReadError;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
@@ -90,6 +90,8 @@ pub(crate) struct SlaveConnection<'a, R, W> {
     catch_up: watch::Receiver<Option<u64>>,
     last_report: Instant,
     last_written: Instant,
+    /// The value of `next` at the last heartbeat. While they are equal, the log is idle.
+    last_heartbeat: Option<u64>,
 }
 
 impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> {
@@ -115,6 +117,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             catch_up: master.catch_up.subscribe(),
             last_report: now(),
             last_written: now(),
+            last_heartbeat: None,
         }
     }
 
@@ -324,17 +327,28 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
     fn heartbeat_if_due(&mut self) {
         if self.out.is_idle()
             && let Some(next) = self.next
-            && now() >= self.last_written + self.master.config.heartbeat
+            && now() >= self.heartbeat_after(self.last_written)
         {
             self.out.queue_heartbeat(next);
+            self.last_heartbeat = Some(next);
+        }
+    }
+
+    /// Returns when a heartbeat is due if nothing is written after `written`. Those of an idle log go to all slaves in
+    /// one wake-up.
+    fn heartbeat_after(&self, written: Instant) -> Instant {
+        let interval = self.master.config.heartbeat;
+        if self.next.is_some() && self.next == self.last_heartbeat {
+            ticks::after(written.into(), interval).into_std()
+        } else {
+            written + interval
         }
     }
 
     fn next_deadline(&self) -> Instant {
-        let heartbeat = self.master.config.heartbeat;
         let housekeeping = self.master.config.housekeeping;
         let idle_since = if self.out.is_idle() && self.next.is_some() { self.last_written } else { now() };
-        (idle_since + heartbeat).min(self.last_report + housekeeping)
+        self.heartbeat_after(idle_since).min(self.last_report + housekeeping)
     }
 }
 

@@ -32,6 +32,13 @@ impl Reports {
         }
     }
 
+    /// Repeats the last report if more than half of the heartbeat interval has passed, and returns whether it did.
+    pub fn repeat_early(&mut self, heartbeat: Duration, now: Instant) -> bool {
+        let due = self.last.filter(|(_, at)| self.written == REPORT_LEN && now > *at + heartbeat / 2);
+        self.offer(due.map(|(offset, _)| offset), Duration::ZERO, now);
+        due.is_some()
+    }
+
     pub fn unwritten(&self) -> &[u8] {
         &self.bytes[self.written..]
     }
@@ -46,5 +53,28 @@ impl Reports {
     pub fn next(&self, heartbeat: Duration, now: Instant) -> Instant {
         let last = self.last.filter(|_| self.written == REPORT_LEN);
         last.map_or(now, |(_, at)| at).max(now.checked_sub(heartbeat).unwrap_or(now)) + heartbeat
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_is_repeated_early_only_in_the_second_half_of_its_interval() {
+        let heartbeat = Duration::from_millis(100);
+        let start = Instant::now();
+        let at = |ms| start + Duration::from_millis(ms);
+        let mut reports = Reports::new();
+        assert!(!reports.repeat_early(heartbeat, at(0)), "there is no report yet");
+
+        reports.offer(Some(7), heartbeat, at(0));
+        assert!(!reports.repeat_early(heartbeat, at(99)), "the report is still being written");
+        reports.on_written(REPORT_LEN);
+
+        assert_eq!([50, 51].map(|ms| reports.repeat_early(heartbeat, at(ms))), [false, true]);
+        assert_eq!(reports.unwritten(), wire::encode_report(7));
+        reports.on_written(REPORT_LEN);
+        assert_eq!(reports.next(heartbeat, at(51)), at(151));
     }
 }

@@ -224,7 +224,18 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             match self.next_event(timer.as_mut(), &mut stop).await {
                 Event::Stop => return Err(FollowError::Stopped),
                 Event::Written(written) => self.on_written(written)?,
-                Event::Read(read) => self.on_read(read)?,
+                Event::Read(read) => {
+                    let end = self.log.end();
+                    self.on_read(read)?;
+
+                    // A report that follows the master's heartbeat needs no wake-up of its own.
+                    if self.log.end() == end
+                        && self.reports.repeat_early(self.config.heartbeat, self.last_contact)
+                    {
+                        // `reset` would leave the old deadline in Tokio's timer, which would still wake the thread.
+                        timer.set(sleep_until(self.next_deadline().into()));
+                    }
+                }
                 Event::Flushed => {}
                 Event::Timer => {
                     if now() >= self.last_contact + self.config.housekeeping {
