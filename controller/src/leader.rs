@@ -20,6 +20,8 @@ use crate::status;
 /// Upper limit for the delay in detecting a silent member.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SHORT_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// On a follower, Raft's ticks wake the loop. This keeps the process live while Raft waits for the disk.
+const FOLLOWER_INTERVAL: Duration = Duration::from_secs(1);
 /// If the loop has not run for this long, unread heartbeats may be queued.
 const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
@@ -38,6 +40,7 @@ struct Leader {
 /// Runs the leader loop until the controller stops.
 pub async fn run(controller: Arc<Controller>, health: Health) {
     let mut state = controller.node.state_changes();
+    let mut raft = controller.node.activity();
     let mut leader = Leader {
         controller: controller.clone(),
         proposals: JoinSet::new(),
@@ -48,6 +51,7 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
     };
 
     loop {
+        let is_leader = raft.borrow_and_update().state.is_leader();
         leader.check_groups();
         match status::readiness(&controller) {
             Ok(()) => health.set_ready(),
@@ -55,14 +59,16 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
         }
         health.beat();
 
+        let pause = if is_leader { leader.pause } else { FOLLOWER_INTERVAL };
         tokio::select! {
+            Ok(()) = raft.changed(), if !is_leader => {}
             () = controller.wakeup.notified() => {}
             Ok(()) = state.changed() => {}
             Some(ended) = leader.proposals.join_next() => {
                 let Ok(group) = ended else { return };
                 leader.proposing.remove(&group);
             }
-            () = tokio::time::sleep(leader.pause) => {}
+            () = tokio::time::sleep(pause) => {}
         }
     }
 }

@@ -35,3 +35,7 @@ mod status;
 
 pub use config::Config;
 pub use run::{Listeners, RunError, run};
+
+/// The worker threads of a controller's runtime. Its requests are small and its disk I/O has other threads, so a second
+/// worker would only be woken for nothing.
+pub const WORKER_THREADS: usize = 1;

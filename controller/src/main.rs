@@ -31,7 +31,7 @@ fn main() -> anyhow::Result<()> {
     let startup = Startup {
         log_format: config.log_format,
         log_level: config.live.log_level.clone(),
-        worker_threads: Some(2),
+        worker_threads: Some(controller::WORKER_THREADS),
     };
 
     startup.run(async |shutdown| {

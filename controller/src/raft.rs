@@ -128,6 +128,11 @@ impl Node {
         self.state.clone()
     }
 
+    /// Returns a receiver that is notified by every tick of Raft and by every change of its role, leader or members.
+    pub fn activity(&self) -> watch::Receiver<Metrics> {
+        self.metrics.clone()
+    }
+
     pub fn raft_status(&self) -> RaftStatus {
         let metrics = self.metrics.borrow();
         let membership = metrics.membership_config.membership();

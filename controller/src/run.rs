@@ -10,7 +10,7 @@ use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
-use daemon::tasks;
+use daemon::tasks::{self, Tasks};
 use daemon::tls::{self, Port, Tls};
 use futures_util::future::BoxFuture;
 use remoting::Limits;
@@ -171,17 +171,23 @@ async fn run_background(
         controller.wait_until_safe_to_stop().await;
     };
 
-    // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
+    // Tasks of their own run on the worker that has woken them. Inside this future they would wake the main thread too.
+    let mut background = Tasks::default();
+    background.spawn("leader", leader::run(controller.clone(), health.clone()));
+    background.spawn("settings-files", controller.settings.clone().watch());
+    let candidate = controller.clone();
+    background.spawn("raft-candidacy", async move { candidacy::run(&candidate.node).await });
+    let member = controller.clone();
+    background.spawn("raft-membership", async move { peers::reconcile_membership(&member.node).await });
+
     tokio::select! {
         biased;
         () = safe_to_stop => health.set_not_ready("stopping"),
         why = node.failed() => return why,
-        () = tasks::endless("leader", leader::run(controller.clone(), health.clone())) => {}
-        () = tasks::endless("raft-candidacy", candidacy::run(node)) => {}
-        () = tasks::endless("raft-membership", peers::reconcile_membership(node)) => {}
-        () = tasks::endless("settings-files", controller.settings.clone().watch()) => {}
     }
 
+    // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
+    background.shutdown().await;
     close.trigger();
     pending().await
 }

@@ -70,8 +70,9 @@ fn startup(role: Role, settings: &[(String, String)]) -> Startup {
         Role::Broker => Some(broker::Config::worker_threads_in(settings)),
         Role::Proxy => proxy::Config::from_properties(settings).ok().map(|config| config.worker_threads),
         Role::Gateway => gateway::Config::from_properties(settings).ok().map(|config| config.worker_threads),
-        // These do little besides occasional disk I/O.
-        Role::NameServer | Role::Controller => Some(2),
+        // It does little besides occasional disk I/O.
+        Role::NameServer => Some(2),
+        Role::Controller => Some(controller::WORKER_THREADS),
     };
     Startup {
         log_format: format.map_or(LogFormat::Text, |(_, format)| *format),

@@ -5,17 +5,15 @@
 //! has no leader either. Normally both hold before the timer expires, so they delay nothing.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::network::{Introduction, Network};
+use super::timing::CHECK_INTERVAL;
 use super::{Metrics, Node, NodeId};
-
-/// Interval for checking the contact with the leader, and for asking a peer again.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Enables and disables elections until the node stops.
 pub async fn run(node: &Node) {
@@ -69,7 +67,8 @@ impl Observer<'_> {
     }
 
     async fn check(&mut self) {
-        if let Ok(Err(_stopped)) = timeout(CHECK_INTERVAL, self.metrics.changed()).await {
+        let limit = self.node.network.timing.lock().check_timeout(Instant::now());
+        if let Ok(Err(_stopped)) = timeout(limit, self.metrics.changed()).await {
             std::future::pending::<()>().await;
         }
 

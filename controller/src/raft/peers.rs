@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use openraft::{BasicNode, ChangeMembers};
 use protocol::bodies::controller_status::Peer;
@@ -11,17 +11,26 @@ use remoting::resolver;
 use tracing::{debug, info, warn};
 
 use super::network::Introduction;
+use super::timing::TICK_TIMEOUT;
 use super::{Node, NodeId};
 
-const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
+/// Raft's activity starts a round, but not sooner than this after the previous one.
+const MIN_INTERVAL: Duration = Duration::from_millis(150);
 
 type Change = ChangeMembers<NodeId, BasicNode>;
 
 /// Reconciles the membership until the node stops.
 pub async fn reconcile_membership(node: &Node) {
     let mut warnings = BTreeSet::new();
+    let mut activity = node.activity();
     loop {
-        tokio::time::sleep(RECONCILE_INTERVAL).await;
+        let ended = Instant::now();
+        let is_due = async { activity.wait_for(|_| ended.elapsed() >= MIN_INTERVAL).await.is_ok() };
+        if tokio::time::timeout(TICK_TIMEOUT, is_due).await == Ok(false) {
+            // Raft has stopped, which ends the process.
+            std::future::pending::<()>().await;
+        }
+
         keep_resolved(node);
         discover_addresses(node).await;
         while let Some(change) = next_change(node, &mut warnings).await {

@@ -15,6 +15,11 @@ pub(super) const LEADER_TIMEOUT: Duration = Duration::from_millis(800);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// Shorter gaps are the normal time between heartbeats.
 const MIN_GAP: Duration = Duration::from_millis(400);
+/// Interval between checks of a contact that is missing, and between requests to a peer about its leader.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Longer than the time between two ticks of openraft, each of which updates the metrics. A task that waits for the
+/// metrics with this timeout therefore causes no wake-up of its own. Shorter than [`MIN_GAP`].
+pub(super) const TICK_TIMEOUT: Duration = Duration::from_millis(300);
 /// How long a gap is remembered. With [`MIN_GAP`], it bounds their number.
 const MEMORY: Duration = Duration::from_secs(30);
 /// How many gaps of a length make it count.
@@ -112,6 +117,13 @@ impl Timing {
         now >= self.quiet_since() + wait
     }
 
+    /// Returns how long the next check may wait if Raft reports nothing. A longer wait always ends before an election
+    /// can be due.
+    pub fn check_timeout(&self, now: Instant) -> Duration {
+        let is_in_contact = self.contact.is_some_and(|at| now + TICK_TIMEOUT < at + LEADER_TIMEOUT);
+        if is_in_contact { TICK_TIMEOUT } else { CHECK_INTERVAL }
+    }
+
     fn timeout(&self, now: Instant) -> Duration {
         let normal = if self.contact.is_some() { LEADER_TIMEOUT } else { ELECTION_TIMEOUT };
         normal.max(self.least_timeout(now))
@@ -155,6 +167,24 @@ mod tests {
             let expects = |after| timing.expects_leader(now + ms(after));
             assert_eq!([expects(wait - 1), expects(wait)], [true, false], "{gaps:?}");
         }
+    }
+
+    #[test]
+    fn checks_are_rare_only_while_no_election_can_become_due() {
+        let (mut timing, contact) = after_gaps(&[]);
+        for (quiet_ms, timeout_ms) in [(0, 300), (225, 300), (499, 300), (500, 100), (5_000, 100)] {
+            assert_eq!(timing.check_timeout(contact + ms(quiet_ms)), ms(timeout_ms), "after {quiet_ms} ms");
+        }
+        assert!(!timing.is_election_due(0.0, contact + ms(499) + TICK_TIMEOUT));
+
+        timing.on_term(2, contact);
+        assert_eq!(timing.check_timeout(contact), ms(100));
+    }
+
+    #[test]
+    fn the_wait_between_checks_is_not_a_gap() {
+        let (timing, now) = after_gaps(&[TICK_TIMEOUT.as_millis() as u64; RECURRENCES]);
+        assert_eq!(timing.least_timeout(now), Duration::ZERO);
     }
 
     #[test]
