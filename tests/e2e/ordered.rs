@@ -10,10 +10,10 @@ use tests::application_ledger::ordered::{
 };
 
 use crate::cluster::{Cluster, LONG};
-use crate::install::{SYSTEM, VERSION, helm};
+use crate::install::VERSION;
 use crate::kube::{Kube, script};
 use crate::lost_node::application::{create_pod, ledger_command, until_running};
-use crate::upgrade::{RELEASE, UPGRADE, install_release};
+use crate::upgrade::{self, RELEASE, install_release};
 use crate::{diagnostics, kills, tools};
 
 const POD: &str = "application";
@@ -27,23 +27,23 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
 /// Upgrades the operator and then the cluster, rolls both back, and upgrades them again. It replaces the installation
 /// that the other scenarios share.
 pub fn upgrade(kube: &Kube, namespace: &str) -> String {
-    install_release(kube, &RELEASE);
+    install_release(kube);
     let mut spec = spec("Controller");
-    spec["version"] = json!(RELEASE.version);
+    spec["version"] = json!(RELEASE);
     spec["brokers"]["scaleOut"] = json!({ "readOnlyTime": "3s" });
-    // The new operator would give brokers with a request a number of worker threads.
+    // The worker threads follow from the request, and both operators must choose the same number.
     spec["brokers"]["resources"] = json!({ "requests": { "cpu": "50m" } });
 
     run(kube, namespace, spec, |run| {
         run.lag_on(&[0]);
-        replace_operator(run, "upgrade the operator", UPGRADE, VERSION)?;
+        replace_operator(run, "upgrade the operator", VERSION)?;
         set_version(run, "upgrade the cluster", VERSION)?;
-        set_version(run, "roll back the cluster", RELEASE.version)?;
-        replace_operator(run, "roll back the operator", "rollback gantry-operator 1", RELEASE.version)?;
-        replace_operator(run, "operator again", UPGRADE, VERSION)?;
+        set_version(run, "roll back the cluster", RELEASE)?;
+        replace_operator(run, "roll back the operator", RELEASE)?;
+        replace_operator(run, "operator again", VERSION)?;
         set_version(run, "cluster again", VERSION)?;
 
-        // This would move keys if the upgrade had not given the topic its list.
+        // This would move keys if the topic had lost its list on the way.
         run.begin("scale 2 to 3", Expected::NO_MOVE);
         run.platform.scale(3);
         run.await_settled(3)?;
@@ -51,29 +51,16 @@ pub fn upgrade(kube: &Kube, namespace: &str) -> String {
     })
 }
 
-fn replace_operator(
-    run: &mut Run<'_, Cluster<'_>>,
-    step: &'static str,
-    command: &str,
-    version: &str,
-) -> Result<(), String> {
-    let pods = run.platform.identities("");
+fn replace_operator(run: &mut Run<'_, Cluster<'_>>, step: &'static str, version: &str) -> Result<(), String> {
     run.begin(step, Expected::NO_MOVE.pausing(Pauses::WithoutFailures));
-    helm(&format!("{command} -n {SYSTEM} --wait"));
-    run.wait("the operator has reconciled", |run| run.platform.status()["operator"]["version"] == version)?;
+    upgrade::replace_operator(run.platform, version);
     run.await_routes()?;
-    run.await_settled(2)?;
-
-    // An operator of the release knows neither the new settings nor that it should keep them.
-    let restarts = version == VERSION && run.platform.identities("") != pods;
-    if restarts { Err(format!("{step}: pods have restarted")) } else { Ok(()) }
+    run.await_settled(2)
 }
 
 fn set_version(run: &mut Run<'_, Cluster<'_>>, step: &'static str, version: &str) -> Result<(), String> {
     run.begin(step, Expected::NO_MOVE.pausing(Pauses::WithoutFailures));
-    run.platform.patch(&json!({ "version": version }).to_string());
-    run.platform.until_settled(3 * LONG);
-    assert_eq!(run.platform.status()["version"], version);
+    upgrade::set_version(run.platform, version);
     run.await_routes()
 }
 

@@ -1,25 +1,22 @@
-//! Upgrades the operator and a cluster from an earlier release under load, as the manual describes. It replaces the
-//! installation that the other scenarios share.
+//! Upgrades the operator and a cluster from the previous release and rolls them back, under load and as the manual
+//! describes. It replaces the installation that the other scenarios share.
 
-use std::path::PathBuf;
-use std::process::Command;
+use serde_json::{Value, json};
+use tests::command::previous_release;
 
 use crate::access::{PASSWORD, authority, create_admin};
 use crate::cluster::{Cluster, LONG, Manifest};
-use crate::install::{PREFIX, SYSTEM, VERSION, helm, root};
+use crate::install::{PREFIX, SYSTEM, VERSION, helm};
 use crate::kube::{Kube, run, script, until};
 use crate::load::{Login, Options};
 use crate::say;
 
-/// An earlier release.
-pub struct Release {
-    pub commit: &'static str,
-    pub version: &'static str,
-}
-
-/// The previous release.
-pub const RELEASE: Release = Release { commit: "dd054b6c", version: "0.2.0" };
-pub const UPGRADE: &str = "upgrade gantry-operator charts/gantry-operator --reset-then-reuse-values";
+/// The version under which the previous release runs. The suffix gives its images their own tag while this build still has
+/// the same version number.
+pub const RELEASE: &str = "0.3.0+released";
+const UPGRADE: &str =
+    "upgrade gantry-operator charts/gantry-operator --reset-then-reuse-values --set image.tag=";
+const ROLL_BACK: &str = "rollback gantry-operator 1";
 const MORE: &str = "    replication: { mode: Controller }
   deletion: { protection: true }
   tls: { internal: Required }
@@ -28,72 +25,102 @@ const MORE: &str = "    replication: { mode: Controller }
 ";
 
 pub fn upgrade(kube: &Kube, namespace: &str) -> String {
-    install_release(kube, &RELEASE);
+    install_release(kube);
     create_admin(kube, namespace, "admin");
-    let more = format!("{MORE}  version: {}\n", RELEASE.version);
+    let more = format!("{MORE}  version: {RELEASE}\n");
     let manifest =
         Manifest { name_servers: 2, groups: 2, replicas: 3, more: &more, ..Manifest::named("old") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let login = Login { client_config: "old-client", user: "admin", password: PASSWORD };
     let load = cluster.load(&Options { login: Some(login), ..Options::light() });
-    let (trusted, pods) = (authority(&cluster), cluster.identities(""));
+    let trusted = authority(&cluster);
 
-    helm(&format!("{UPGRADE} -n {SYSTEM} --wait"));
-    until("the new operator has reconciled the cluster", LONG, || {
-        let status = cluster.status();
-        (status["operator"]["version"] == VERSION).then_some(()).ok_or_else(|| status.to_string())
-    });
-    cluster.until_settled(3 * LONG);
-    assert_eq!(cluster.identities(""), pods, "the operator's upgrade restarts no pod");
-    assert_eq!(cluster.status()["version"], RELEASE.version);
+    replace_operator(&cluster, VERSION);
+    assert_eq!(cluster.status()["version"], RELEASE);
     say!("upgrade", "the operator is upgraded");
 
-    cluster.patch(&format!("{{\"version\": \"{VERSION}\"}}"));
-    cluster.until_settled(3 * LONG);
-    assert_eq!(cluster.status()["version"], VERSION);
+    set_version(&cluster, VERSION);
     assert_eq!(authority(&cluster), trusted);
     let saved =
         kube.ctl(&format!("get secret old-inner-user -n {namespace} -o jsonpath={{.metadata.labels}}"));
     assert!(!saved.contains(planner::labels::INSTANCE), "{saved}");
+    say!("upgrade", "the cluster is upgraded");
+
+    set_version(&cluster, RELEASE);
     roll_back_the_operator(kube, namespace);
     let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "sends failed: {:?}", ledger.failures);
 
     protection_outlives_the_release(&cluster);
-    format!("operator and cluster from {} to {VERSION}; {}", RELEASE.commit, ledger.summary())
+    format!("operator and cluster from {RELEASE} to {VERSION} and back; {}", ledger.summary())
 }
 
 /// Checks that the release's operator can reconcile a cluster that this one has created, and upgrades again.
 fn roll_back_the_operator(kube: &Kube, namespace: &str) {
-    let more = format!("  tls: {{}}\n  version: {}\n", RELEASE.version);
+    let more = format!("  tls: {{}}\n  version: {RELEASE}\n");
     let cluster = Cluster::ready(kube, namespace, &Manifest { more: &more, ..Manifest::named("new") });
     let trusted = authority(&cluster);
-    for (command, version, replicas) in
-        [("rollback gantry-operator 1", RELEASE.version, 3), (UPGRADE, VERSION, 2)]
-    {
-        helm(&format!("{command} -n {SYSTEM} --wait"));
+    for (version, replicas) in [(RELEASE, 3), (VERSION, 2)] {
+        replace_operator(&cluster, version);
         cluster.patch(&format!("{{\"brokers\": {{\"replicasPerGroup\": {replicas}}}}}"));
         cluster.until_settled(3 * LONG);
-        assert_eq!(cluster.status()["operator"]["version"], version);
         assert_eq!(authority(&cluster), trusted);
     }
 }
 
-/// Replaces the operator, the CRDs and the policies by those of the release.
-pub fn install_release(kube: &Kube, release: &Release) {
-    let Release { commit, version } = release;
-    let gantry = PathBuf::from(run(Command::new(root().join("tests/released/build")).arg(commit)).trim());
+/// Runs the operator of [`RELEASE`] or [`VERSION`], and checks that it restarts no pod of the cluster.
+pub fn replace_operator(cluster: &Cluster<'_>, version: &str) {
+    let pods = cluster.identities("");
+    let command = if version == RELEASE { ROLL_BACK } else { UPGRADE };
+    helm(&format!("{command} -n {SYSTEM} --wait"));
+
+    let operators =
+        format!("/api/v1/namespaces/{SYSTEM}/pods?labelSelector=app.kubernetes.io/name=gantry-operator");
+    until("only the wanted operator runs", LONG, || run_version(&cluster.kube.list(&operators), version));
+
+    // Both operators may report the same version. So an edit that no pod depends on shows that this one has reconciled.
+    let timeout = if version == RELEASE { "61m" } else { "62m" };
+    cluster.patch(&json!({ "brokers": { "scaleIn": { "drainTimeout": timeout } } }).to_string());
+    cluster.until_settled(3 * LONG);
+    assert_eq!(cluster.identities(""), pods, "the operator of {version} restarts no pod");
+}
+
+/// Upgrades the cluster or rolls it back, and checks that its pods have the images of that version.
+pub fn set_version(cluster: &Cluster<'_>, version: &str) {
+    cluster.patch(&json!({ "version": version }).to_string());
+    cluster.until_settled(3 * LONG);
+    assert_eq!(cluster.status()["version"], version);
+
+    // The last pod of a Deployment may still be terminating.
+    until("only the wanted servers run", LONG, || run_version(&cluster.pods(""), version));
+}
+
+fn run_version(pods: &[Value], version: &str) -> Result<(), String> {
+    let images = Vec::from_iter(pods.iter().filter_map(|pod| pod["spec"]["containers"][0]["image"].as_str()));
+    let suffix = format!(":{}", tag(version));
+    let all_match = !images.is_empty() && images.iter().all(|image| image.ends_with(&suffix));
+    all_match.then_some(()).ok_or_else(|| images.join(", "))
+}
+
+fn tag(version: &str) -> String {
+    version.replace('+', "_")
+}
+
+/// Replaces the operator, the CRDs and the policies by those of the previous release.
+pub fn install_release(kube: &Kube) {
+    let gantry = previous_release();
+    let tag = tag(RELEASE);
     let directory = tempfile::tempdir().expect("a temporary directory");
     for name in ["gantry-operator", "gantry-broker", "gantry-namesrv", "gantry-controller", "gantry-proxy"] {
         let (archive, mut pack) = (directory.path().join(name), tests::command::script("kube/program-image"));
-        let image = format!("{}{name}:{version}", PREFIX.trim_start_matches("docker.io/"));
+        let image = format!("{}{name}:{tag}", PREFIX.trim_start_matches("docker.io/"));
         run(pack.arg(gantry.with_file_name(name)).arg(image).arg(&archive));
         run(script().arg("load").arg(archive));
     }
     kube.ctl("delete crd rocketmqclusters.gantry.rs rocketmqtopics.gantry.rs rocketmqconsumergroups.gantry.rs rocketmqusers.gantry.rs --timeout=300s");
     helm(&format!("uninstall gantry-operator -n {SYSTEM} --wait"));
     kube.ctl("delete validatingadmissionpolicy,validatingadmissionpolicybinding gantry-deletion-protection gantry-key-validation");
-    install(&gantry.with_file_name("charts/gantry-operator").display().to_string());
+    install(&format!("{} --set image.tag={tag}", gantry.with_file_name("charts/gantry-operator").display()));
 }
 
 fn install(chart: &str) {

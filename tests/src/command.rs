@@ -11,6 +11,13 @@ pub fn gantry() -> &'static Path {
     PATH.get_or_init(|| std::env::var_os("GANTRY_BIN").map_or_else(|| program("gantry"), PathBuf::from))
 }
 
+/// Returns the command `gantry` of the previous release, or the one that `PREVIOUS_RELEASE` names. Its other programs and
+/// its charts are next to it. The first call on a machine builds them, which takes minutes.
+pub fn previous_release() -> PathBuf {
+    let built = || PathBuf::from(output(&mut script("released/build")).trim());
+    std::env::var_os("PREVIOUS_RELEASE").map_or_else(built, PathBuf::from)
+}
+
 /// Returns the path of one of our programs, from the build that this test is part of.
 ///
 /// # Panics

@@ -77,10 +77,6 @@ impl LocalCluster {
         })
     }
 
-    pub fn dir(&self) -> &Path {
-        &self.dir
-    }
-
     pub fn ca(&self) -> PathBuf {
         self.state().ca.clone().expect("the cluster is ready and has TLS")
     }

@@ -1,23 +1,19 @@
 //! Ordered producers in every language under `gantry up`: scaling, restarts, outages and an upgrade.
 
-use std::path::{Path, PathBuf};
+use std::fs;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
 use rustix::process::Signal;
 use serde_json::Value;
 use testkit::campaign::seed;
-use testkit::ports::Slot;
-use testkit::wait::until;
 use tests::application_ledger::ordered::steps::{Expected, Pauses};
 use tests::application_ledger::ordered::{
     CLUSTER, INTERVAL, Platform, ROUTE_TIME, Run, Topic, broker_name, manifest, results_dir, scaling, spec,
 };
 use tests::application_ledger::workload::local_command;
-use tests::command::{self, Environment, gantry};
-use tests::process::KillOnDrop;
+use tests::command::{Environment, gantry, previous_release};
 
 use super::local_cluster::LocalCluster;
 
@@ -80,45 +76,39 @@ fn no_key_of_an_ordinary_topic_moves_in_an_election() {
 }
 
 #[test]
-#[ignore = "needs the gantry of the previous release in ROLL_BACK_TO; make chaos runs it"]
-fn no_key_moves_in_an_upgrade() {
-    let release = PathBuf::from(std::env::var_os("ROLL_BACK_TO").expect("see tests/released/build"));
+#[ignore = "needs the programs of the previous release; make chaos runs it"]
+fn no_key_moves_in_an_upgrade_or_a_rollback() {
+    let release = previous_release();
     let environment = Environment::Release(&release);
-    // `gantry up` rejects a later version than its own, and runs its own servers for an earlier one.
+    // Without a version, each `gantry up` accepts the manifest and runs its own servers.
     let mut spec = spec("Controller");
-    spec["version"] = "0.2.0".into();
+    spec.as_object_mut().unwrap().remove("version");
 
     Case { environment, ..Case::new("upgrade", spec) }.run(|run| {
         run.lag_on(&[0]);
-        run.begin("upgrade", Expected::NO_MOVE);
-        run.platform.cluster.restart(true, Environment::Inherited);
-        run.await_settled(2)?;
-        run.await_routes()?;
+        replace_gantry(run, "upgrade", Environment::Inherited, 2)?;
 
-        // This would move keys if the upgrade had not given the topic its list.
+        // These would move keys if a release did not keep the list that the other has stored.
         outage(run)?;
-
         run.begin("scale 2 to 3", Expected::NO_MOVE);
         run.platform.scale(3);
         run.await_settled(3)?;
         run.await_routes()?;
-        rejects_state(environment, run.platform.cluster.dir())
+
+        replace_gantry(run, "roll back", environment, 3)
     });
 }
 
-/// Checks that the previous release does not start on a copy of the state file, because it would move keys.
-fn rejects_state(release: Environment<'_>, dir: &Path) -> Result<(), String> {
-    let state_file = format!("{CLUSTER}-cluster.json");
-    let copy = tempfile::tempdir().unwrap();
-    fs::copy(dir.join("data").join(&state_file), copy.path().join(&state_file)).unwrap();
-
-    let slot = Slot::take();
-    let mut gantry =
-        KillOnDrop(command::up(&dir.join("cluster.yaml"), copy.path(), slot.offset, release, &[]));
-    until("the previous release to end", || gantry.0.try_wait().unwrap());
-
-    let errors = io::read_to_string(gantry.0.stderr.take().unwrap()).unwrap();
-    if errors.contains("has format 2") { Ok(()) } else { Err(format!("the previous release said: {errors}")) }
+fn replace_gantry(
+    run: &mut Run<'_, Local>,
+    step: &'static str,
+    environment: Environment<'_>,
+    groups: u32,
+) -> Result<(), String> {
+    run.begin(step, Expected::NO_MOVE);
+    run.platform.cluster.restart(true, environment);
+    run.await_settled(groups)?;
+    run.await_routes()
 }
 
 fn restart_and_outage(run: &mut Run<'_, Local>) -> Result<(), String> {
