@@ -30,7 +30,7 @@ pub async fn wait_for_list(routes: &Routes, topic: &str) -> anyhow::Result<()> {
     served.map_err(|_| {
         anyhow::anyhow!(
             "the route of topic {topic} lacks its queue list after {NEW_TOPIC_TIMEOUT:?}; the name servers must be \
-             Gantry's, of this release"
+             Gantry's"
         )
     })
 }

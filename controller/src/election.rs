@@ -367,12 +367,7 @@ fn electable<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Op
 /// Returns whether a member is known to have every acknowledged message, even if its disk lost data before the process
 /// started.
 fn is_known_complete(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
-    let Some(own) = liveness.alive(view, member) else { return false };
-    // An older release does not report restarts, so it must not win over a restarted member with a longer log.
-    let others = view.group.state.set.iter().filter_map(|other| liveness.alive(view, *other));
-    let is_behind = own.begin.is_none()
-        && others.filter(|heartbeat| heartbeat.restarted).any(|heartbeat| heartbeat.log > own.log);
-    view.group.is_complete(member) && !own.restarted && !is_behind
+    view.group.is_complete(member) && liveness.alive(view, member).is_some_and(|own| !own.restarted)
 }
 
 /// Returns the live members of the sync state set that pass `is_eligible`, including those with an unclean shutdown,
@@ -389,7 +384,7 @@ fn eligible_successors(
 /// Ranks a candidate; higher is better. In order of priority: its disk is not full, it has the oldest messages, and it
 /// can read all of them.
 fn rank(heartbeat: &Heartbeat) -> impl Ord + use<> {
-    (!heartbeat.full, heartbeat.begin.map(Reverse), !heartbeat.damaged && !heartbeat.has_gaps)
+    (!heartbeat.full, Reverse(heartbeat.begin), !heartbeat.damaged && !heartbeat.has_gaps)
 }
 
 /// Picks the best of several members that all have every acknowledged message.

@@ -21,10 +21,6 @@ data:
     if ready == nil then
       return { status = "Progressing", message = "waiting for the operator" }
     end
-    -- Paused and stopped clusters are not Suspended: a sync would wait for them, and block the sync that resumes them.
-    if obj.spec.paused and ready.reason == "Paused" then
-      return result("Healthy", ready)
-    end
     -- This condition has the current generation even while the operator has steps left.
     if is(stuck, "True") and stuck.observedGeneration == obj.metadata.generation then
       return result("Degraded", stuck)
@@ -35,7 +31,8 @@ data:
     if is(conditions.SpecAccepted, "False") then
       return result("Degraded", conditions.SpecAccepted)
     end
-    if ready.status == "True" or ready.reason == "Stopped" then
+    -- Paused and stopped clusters are not Suspended: a sync would wait for them, and block the sync that resumes them.
+    if ready.status == "True" then
       return result("Healthy", ready)
     end
     if ready.reason == "Degraded" or ready.reason == "Unavailable" then

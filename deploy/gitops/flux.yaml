@@ -24,7 +24,7 @@ spec:
       (c.type == 'Stuck' && c.status == 'True') ||
       (c.type == 'Ready' && c.reason in ['Degraded', 'Unavailable']))
     current: >-
-      status.conditions.exists(c, c.type == 'Ready' && (c.status == 'True' || c.reason in ['Paused', 'Stopped']))
+      status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
   - apiVersion: gantry.rs/v1alpha1
     kind: RocketMQTopic
     failed: &failed >-

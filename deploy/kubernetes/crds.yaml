@@ -6667,15 +6667,6 @@ spec:
                   The topics that a change of broker groups affects. Each list has at most 64
                   entries.
                 properties:
-                  dependOnList:
-                    description: >-
-                      The topics whose keys would move to other queues without their fixed queue
-                      list. They prevent a rollback to 0.2.
-                    items:
-                      maxLength: 1024
-                      type: string
-                    maxItems: 64
-                    type: array
                   moves:
                     default: []
                     description: The topics whose keys are being moved.

@@ -4,7 +4,7 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::listeners::ParseListenersError;
 use protocol::reasons::Rejection;
-use protocol::requests::{MissingField, REGISTRATION_PENDING};
+use protocol::requests::MissingField;
 
 use crate::kv_config::ChangeError;
 use crate::routes::RegisterError;
@@ -38,7 +38,7 @@ pub enum ResponseError {
     TopicUnknown(String),
     /// No registered broker has the topic, but the server has just started and more brokers may be about to register.
     #[error(
-        "No topic route info in name server for the topic: {0}\nIt has just started, and {REGISTRATION_PENDING}: ask again."
+        "No topic route info in name server for the topic: {0}\nIt has just started, and brokers register still: ask again."
     )]
     TopicNotKnownYet(String),
     /// A request that only brokers may send came from a peer that is not authenticated as a member.

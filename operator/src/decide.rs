@@ -127,13 +127,13 @@ mod tests {
     }
 
     fn valid_spec() -> Value {
-        json!({ "version": "0.1.0", "brokers": { "groups": 1, "replicasPerGroup": 1, "storage": { "size": "1Gi" } } })
+        json!({ "version": "0.3.0", "brokers": { "groups": 1, "replicasPerGroup": 1, "storage": { "size": "1Gi" } } })
     }
 
-    /// A cluster that has run version 0.1.0 and whose child resources are missing.
+    /// A cluster that has run version 0.3.0 and whose child resources are missing.
     fn observed() -> Observed {
         let status = json!({
-            "version": "0.1.0",
+            "version": "0.3.0",
             "conditions": [{ "type": "Ready", "status": "True", "reason": "AllInSync", "message": "",
                              "lastTransitionTime": "2029-01-01T00:00:00Z" }],
             "brokers": { "nextGroupIndex": 1, "groupStatuses": [{ "index": 0, "name": "c-broker-0", "state": "Active" }] },

@@ -59,7 +59,7 @@ pub struct DocumentReconciler {
 #[derive(PartialEq)]
 struct ClusterSnapshot {
     uid: String,
-    /// Whether the cluster is paused, being deleted, or managed by another operator.
+    /// Whether the cluster is paused, being deleted, too old, or managed by another operator.
     is_skipped: bool,
     target: Target,
     allowed_namespaces: Value,
@@ -181,10 +181,14 @@ impl DocumentReconciler {
         let config =
             config.and_then(|config| serde_json::from_value(config.value.to_value()["data"].take()).ok());
 
+        let pods = addresses.pods.values().map(|pod| &pod.value.observed);
+        let is_too_old = planner::old_version::find(&addresses.cluster, pods).is_some();
+
         let snapshot = ClusterSnapshot {
             uid: addresses.cluster.uid.clone(),
             is_skipped: spec["paused"] == true
                 || addresses.cluster.deleting
+                || is_too_old
                 || self.clusters.owner.ownership(&addresses.cluster.annotations) != Ownership::Ours,
             target: Target::of(&addresses.groups(), spec["clusterName"].as_str().unwrap_or(&key.name)),
             allowed_namespaces: spec["allowedNamespaces"].clone(),

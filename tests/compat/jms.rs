@@ -271,7 +271,7 @@ kind: RocketMQCluster
 metadata: {{ name: jms }}
 spec:
   clusterName: DefaultCluster
-  version: 0.1.0
+  version: 0.3.0
   nameServers: {{ replicas: 1 }}
   {controllers}
   brokers:

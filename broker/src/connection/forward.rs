@@ -96,7 +96,7 @@ impl Forwarder {
         }
         if matches!(RequestCode(frame.header.code), RequestCode::HEART_BEAT | RequestCode::UNREGISTER_CLIENT)
         {
-            self.upstream.announce(frame, self.broker.access.authorizer.is_on());
+            self.upstream.announce(frame);
         }
 
         if self.queued.is_empty() && self.enter() {

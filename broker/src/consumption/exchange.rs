@@ -21,7 +21,7 @@ use crate::tables::catalog::Catalog;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How often a round is repeated after a failure, or is started early for a new topic.
 const SHORT_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a master that rejected the request is left alone. Java brokers and earlier releases log every rejection.
+/// How long a master that rejected the request is left alone. Java brokers log every rejection.
 const REJECTED_PAUSE: Duration = Duration::from_secs(60);
 /// For how long a new master gives new consumer groups all its messages, while other masters do not respond.
 const MAX_UNINFORMED: Duration = Duration::from_secs(60);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use settings::features::{self, Feature};
 use store::disk::real::RealDisk;
 use store::disk::{Disk, mirror};
-use store::format::{self, FIRST_FORMAT, FORMAT, UnsupportedFormat};
+use store::format::{self, FORMAT, UnsupportedFormat};
 
 use crate::clock::now_ms;
 use crate::settings::config::Config;
@@ -139,7 +139,7 @@ impl Identity {
     /// Replaces `store.json` with this identity and these features. Durable on return.
     pub(crate) fn write(&self, config: &Config, features: &[Feature]) -> io::Result<()> {
         let file = IdentityFile {
-            format: if features.iter().all(Feature::predates_feature_list) { FIRST_FORMAT } else { FORMAT },
+            format: FORMAT,
             features: features.iter().map(|feature| feature.name).collect(),
             identity: self,
         };
@@ -280,7 +280,7 @@ mod tests {
         Identity::open(&config).unwrap();
         let file = dir.path().join("store.json");
         let written = fs::read_to_string(&file).unwrap();
-        let later = written.replace("\"format\":1", "\"format\":3");
+        let later = written.replace("\"format\":2", "\"format\":3");
         assert_ne!(later, written);
         fs::write(&file, &later).unwrap();
         let error = Identity::open(&config).unwrap_err().to_string();
@@ -290,7 +290,7 @@ mod tests {
         );
         assert_eq!(fs::read_to_string(&file).unwrap(), later);
         // The first versions wrote no format.
-        fs::write(&file, written.replace("\"format\":1,", "")).unwrap();
+        fs::write(&file, written.replace("\"format\":2,", "")).unwrap();
         Identity::open(&config).unwrap();
     }
 

@@ -46,7 +46,6 @@ pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
         permission: config.live.permission as u8,
         disk_used_percent: None,
         warnings: Vec::new(),
-        attention: Vec::new(),
         archive: None,
         has_mqtt_journal: false,
         has_ordered_topics: None,
@@ -70,7 +69,6 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
     status.warnings = crate::metrics::warnings::all(broker);
-    status.attention = status.warnings.iter().map(ToString::to_string).collect();
     status.archive = crate::archive::status::build(broker);
     let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
     status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);

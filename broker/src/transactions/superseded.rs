@@ -70,7 +70,7 @@ async fn ask_group(
     }
 }
 
-/// Returns `None` if the master cannot respond now. Java brokers and earlier releases reject the request, and count as
+/// Returns `None` if the master cannot respond now. Java brokers reject the request, and count as
 /// having resolved nothing.
 async fn ask_master(peers: &Peers, master: Option<&str>, asked: &HalfCopies) -> Option<HalfCopies> {
     match replica::resolved_transactions(&peers.connect(master?).await?, asked).await {

@@ -70,7 +70,6 @@ async fn broker_without_live_settings_waits_and_reports_why() {
         permission: 6,
         disk_used_percent: status.disk_used_percent,
         warnings: Vec::new(),
-        attention: Vec::new(),
     };
     assert_eq!(status, want);
     assert_eq!(broker.probe("/readyz").await, (200, "ok".to_owned()));

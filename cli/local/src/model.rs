@@ -69,7 +69,6 @@ fn durable_fields(status: &ClusterStatus) -> impl PartialEq {
     (
         (&status.version, &status.brokers.durability, &status.brokers.mqtt_home_group),
         (&status.last_failover, &status.lossy_failover),
-        &status.topics.depend_on_list,
     )
 }
 

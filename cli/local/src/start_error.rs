@@ -105,9 +105,9 @@ mod tests {
         let java = PortHolder { pid: 7, command: "java".to_owned() };
         let cases = [
             (
-                StartError::Version { wanted: "9.0.0".to_owned(), own: "0.1.0" },
-                "spec.version: \"9.0.0\": this gantry is 0.1.0 and runs servers of its own version; set it to \
-                 \"0.1.0\" or use gantry 9.0.0",
+                StartError::Version { wanted: "9.0.0".to_owned(), own: "0.3.0" },
+                "spec.version: \"9.0.0\": this gantry is 0.3.0 and runs servers of its own version; set it to \
+                 \"0.3.0\" or use gantry 9.0.0",
             ),
             (
                 StartError::PortsInUse(vec![

@@ -96,7 +96,7 @@ mod tests {
 
     fn manifest() -> Validated {
         manifest::load(
-            "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.1.0, \
+            "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
              brokers: { groups: 1, storage: { size: 1Gi } } } }",
         )
         .unwrap()
@@ -118,17 +118,13 @@ mod tests {
     }
 
     #[test]
-    fn earlier_releases_are_kept_out_only_while_a_topic_depends_on_its_queue_list() {
-        let format_of = |state: &PersistedState| {
-            serde_json::from_str::<serde_json::Value>(&state.encode()).unwrap()["format"].clone()
-        };
+    fn released_state_is_read_and_keeps_its_format() {
         let released = include_str!("../../../tests/released/0.3.0-formats/local-cluster.json");
-        let mut state = PersistedState::decode(released).unwrap();
-        assert_eq!(state.kubernetes.cluster.status.topics.depend_on_list, ["orders"]);
-        assert_eq!(format_of(&state), 2);
+        let state = PersistedState::decode(released).unwrap();
 
-        state.kubernetes.cluster.status.topics.depend_on_list.clear();
-        assert_eq!(format_of(&state), 1);
+        let written: serde_json::Value = serde_json::from_str(&state.encode()).unwrap();
+        assert_eq!(written["format"], 2);
+        assert_eq!(written["manifest"]["metadata"]["name"], "dev");
     }
 
     #[test]

@@ -328,7 +328,9 @@ impl Subject<'_> {
             .await
             .map_err(|error| {
                 if format!("{error:#}").contains(UNKNOWN_RESOURCE) {
-                    error.context("Mqtt: resources need Gantry brokers of version 0.2.0 or later")
+                    error.context(
+                        "Apache RocketMQ's brokers have no Mqtt: resources; they need Gantry brokers",
+                    )
                 } else {
                     error
                 }

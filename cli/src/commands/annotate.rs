@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn restart_reports_what_delays_it() {
         let message = |set: &[&str], rollout: &Value| {
-            let mut spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" }, "rollout": rollout } });
+            let mut spec = json!({ "version": "0.3.0", "brokers": { "storage": { "size": "1Gi" }, "rollout": rollout } });
             set.iter().for_each(|field| spec[*field] = json!(true));
             let metadata = json!({ "name": "mq" });
             let mq = json!({ "apiVersion": manifest::API_VERSION, "kind": manifest::KIND, "metadata": metadata, "spec": spec });

@@ -46,8 +46,6 @@ pub struct Arguments {
 
 /// Maximum number of events fetched.
 const MAX_EVENTS: u32 = 2_000;
-/// Default name of the operator's Lease in the Helm chart. Used for older operators, whose Lease has no label.
-const LEASE: &str = "gantry-operator";
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Arguments { name, file, kube_options, .. } = arguments;
@@ -202,13 +200,8 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
 pub async fn lease(kubernetes: &Kubernetes) -> anyhow::Result<Option<Lease>> {
     let (label, value) = OPERATOR;
     let ours = ListParams::default().labels(&format!("{label}={value}"));
-    let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
-    for params in [ours, named] {
-        let leases: Vec<Lease> = kubernetes.list_where_allowed("leases", &params).await?;
-        let renewed = |lease: &Lease| Some(lease.spec.as_ref()?.renew_time.as_ref()?.0);
-        if let Some(last) = leases.into_iter().max_by_key(renewed) {
-            return Ok(Some(last));
-        }
-    }
-    Ok(None)
+    let leases: Vec<Lease> = kubernetes.list_where_allowed("leases", &ours).await?;
+
+    let renewed = |lease: &Lease| Some(lease.spec.as_ref()?.renew_time.as_ref()?.0);
+    Ok(leases.into_iter().max_by_key(renewed))
 }

@@ -68,7 +68,7 @@ struct Allowed {
 /// Completes a switchover without waiting for a standby
 ///
 /// A primary whose spec.archive.primary names another site accepts messages until that site shows that it can take over.
-/// Run this on the primary if the other site has an older release, or does not exist yet. Nothing is lost, but no site
+/// Run this on the primary if the other site reads a replicated bucket, or does not exist yet. Nothing is lost, but no site
 /// accepts messages until the other one takes over. Without a terminal the command needs --yes.
 #[derive(Args)]
 #[command(after_help = "Examples:

@@ -7,7 +7,6 @@ mod removed;
 mod stranded;
 
 use admin::broker_groups::{BrokerGroup, broker_groups_with_masters};
-use admin::format::count;
 use anyhow::{bail, ensure};
 use clap::{Args, Subcommand};
 use client::routes::Routes;
@@ -159,12 +158,11 @@ async fn restore_topic(restore: &Restore<'_>, topic: &Topic, format: Format) -> 
     check_target(&restore.routes, &restore.groups, topic, &request.target).await?;
 
     let removed = restore.removed_groups().await?;
-    let readable = removed.as_deref().unwrap_or_default();
     let mut unread = Vec::new();
     let jobs = if topic.stranded {
-        stranded::send(restore, readable).await?
+        stranded::send(restore, &removed).await?
     } else {
-        let mut jobs = removed::plan(restore, readable, &mut unread).await?;
+        let mut jobs = removed::plan(restore, &removed, &mut unread).await?;
         // An open topic cannot be completed later.
         if !unread.is_empty() && !topic.allow_missing_groups {
             unread.push("nothing was changed; --allow-missing-groups restores the rest".to_owned());
@@ -173,14 +171,6 @@ async fn restore_topic(restore: &Restore<'_>, topic: &Topic, format: Format) -> 
         restore.follow(&mut jobs).await?;
         jobs
     };
-
-    if removed.is_none() {
-        let archived = jobs.iter().map(|job| &job.progress.archived_groups).max_by_key(|names| names.len());
-        let names = archived.into_iter().flatten().filter(|name| restore.running(name).is_none());
-        unread.extend(names.map(|name| {
-            format!("no message was restored from {name}: upgrade the brokers, so that they read removed broker groups")
-        }));
-    }
 
     let count_of = |state| jobs.iter().filter(|job| job.progress.state == state).count();
     if count_of(RestoreState::Absent) == jobs.len() && unread.is_empty() {
@@ -292,22 +282,12 @@ fn problems(request: &RestoreTopic<'_>, jobs: &[Job]) -> Vec<String> {
     let mut problems = Vec::from_iter(finished.flat_map(stranded::obstacles));
 
     for Job { name, progress: job, .. } in jobs {
-        // Brokers of earlier releases report no obstacles.
-        let has_only_counts = job.topics.is_empty();
         let found = [
             (job.state == RestoreState::Failed).then(|| job.error.clone()),
             (job.state == RestoreState::Copied)
                 .then(|| format!("topic {target} stays closed; run the command again, or delete the topic")),
             (job.state == RestoreState::Exists).then(|| {
                 format!("topic {target} already exists there and was not changed; unless an earlier run restored it, use --as NEW")
-            }),
-            (has_only_counts && job.unchecked > 0).then(|| {
-                let messages = count(job.unchecked as i64, "message");
-                format!("{messages} not sent: the broker no longer has the log that would show duplicates; --force sends them, even if an earlier run already sent them")
-            }),
-            (has_only_counts && job.pending > 0).then(|| {
-                let (messages, ids) = (count(job.pending as i64, "message"), job.pending_ids.join(", "));
-                format!("{messages} not sent: producers must send timer, delayed and half messages again, unless they recalled them or rolled them back; IDs: {ids}")
             }),
         ];
         problems.extend(found.into_iter().flatten().map(|problem| format!("{name}: {problem}")));

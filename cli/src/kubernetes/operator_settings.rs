@@ -1,5 +1,5 @@
-//! Infers the operator's settings from the objects that it created, so that planning needs no permission to read the
-//! operator itself. No I/O.
+//! Infers the operator's settings from the status and the objects that it wrote, so that planning needs no permission
+//! to read the operator itself. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -14,45 +14,22 @@ pub fn operator_settings(
     status: &ClusterStatus,
 ) -> OperatorSettings {
     let defaults = OperatorSettings::default();
-    let of_kind = |kind: Kind| {
-        let objects =
-            objects.iter().filter(move |(reference, observed)| reference.kind == kind && !observed.foreign);
-        objects.map(|(_, observed)| &observed.json)
-    };
-    let peer = of_kind(Kind::NetworkPolicy).find_map(operator_peer);
+    let policies = objects
+        .iter()
+        .filter(|(reference, observed)| reference.kind == Kind::NetworkPolicy && !observed.foreign);
+    let peer = policies.map(|(_, observed)| &observed.json).find_map(operator_peer);
     let (namespace, pod_labels) = peer.unwrap_or((defaults.namespace, defaults.pod_labels));
-    // Admission may have changed the images. Operators before 0.2.0 do not report their defaults in the status.
-    let (image_prefix, pull_secrets) = match &status.operator.image_prefix {
-        Some(prefix) => (prefix.clone(), status.operator.pull_secrets.clone()),
-        None => (
-            of_kind(Kind::StatefulSet).find_map(image_prefix).unwrap_or_default(),
-            of_kind(Kind::StatefulSet).next().map(pull_secrets).unwrap_or_default(),
-        ),
-    };
+
     OperatorSettings {
         version: status.operator.version.clone(),
-        image_prefix,
-        pull_secrets,
+        image_prefix: status.operator.image_prefix.clone().unwrap_or_default(),
+        pull_secrets: status.operator.pull_secrets.clone(),
         namespace,
         pod_labels,
         monitoring_kinds: false,
         certificate_kind: false,
         blocking_clusters: Vec::new(),
     }
-}
-
-/// Extracts the image prefix. An image that the manifest names in full has none.
-fn image_prefix(set: &Value) -> Option<String> {
-    let image = set.pointer("/spec/template/spec/containers/0/image")?.as_str()?;
-    let component = set.pointer("/spec/template/spec/containers/0/name")?.as_str()?;
-    let (prefix, _) = image.split_once(&format!("gantry-{component}:"))?;
-    Some(prefix.to_owned())
-}
-
-fn pull_secrets(set: &Value) -> Vec<String> {
-    let secrets = set.pointer("/spec/template/spec/imagePullSecrets").and_then(Value::as_array);
-    let names = secrets.into_iter().flatten().filter_map(|secret| secret["name"].as_str());
-    names.map(str::to_owned).collect()
 }
 
 /// Finds the operator's namespace and pod labels in the NetworkPolicy rule that admits it to the admin port.
@@ -75,10 +52,10 @@ mod tests {
     #[test]
     fn settings_are_inferred_from_owned_objects() {
         let manifest = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
-                        spec: { version: 0.1.0, brokers: { groups: 1, storage: { size: 1Gi } } }\n";
+                        spec: { version: 0.3.0, brokers: { groups: 1, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(manifest).unwrap();
         let given = OperatorSettings {
-            version: "0.1.0".to_owned(),
+            version: "0.3.0".to_owned(),
             image_prefix: "registry.example.com/mq/".to_owned(),
             pull_secrets: vec!["pull".to_owned()],
             namespace: "operators".to_owned(),

@@ -16,7 +16,7 @@ fn document(edits: &[(&str, Value)]) -> Value {
     let mut document = json!({
         "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "mq", "namespace": "messaging" },
         "spec": {
-            "version": "0.1.0",
+            "version": "0.3.0",
             "nameServers": { "replicas": 1 },
             "brokers": { "groups": 2, "replicasPerGroup": 2, "storage": { "size": "10Gi" } },
         },
@@ -179,12 +179,6 @@ fn explain_finds_a_down_operator_by_its_lease() {
     let cases = [
         ("it is down", EVERYWHERE, vec![of_others.clone(), old.clone()], Some(down)),
         ("an old one is left, and another works", EVERYWHERE, vec![old.clone(), new], None),
-        (
-            "without a label",
-            EVERYWHERE,
-            vec![lease("gantry-operator", json!({}), "2001-01-01")],
-            Some("OperatorDown"),
-        ),
         ("it is nowhere", EVERYWHERE, vec![of_others], None),
         ("the user may list only this namespace", HERE, vec![old], Some(down)),
     ];

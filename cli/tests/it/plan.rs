@@ -33,7 +33,7 @@ fn edits() -> Vec<Edit> {
         edit("more-replicas", same(), brokers(json!({ "replicasPerGroup": 3 })), 2),
         edit("fewer-groups", brokers(json!({ "groups": 3 })), brokers(json!({ "groups": 2 })), 2),
         edit("fewer-replicas", same(), brokers(json!({ "replicasPerGroup": 1 })), 2),
-        edit("version", same(), json!({ "version": "0.1.1" }), 2),
+        edit("version", same(), json!({ "version": "0.3.1" }), 2),
         edit("restart-key", same(), brokers(json!({ "config": { "maxMessageSize": "8MiB" } })), 2),
         edit(
             "restart-key-of-one-group",
@@ -44,13 +44,13 @@ fn edits() -> Vec<Edit> {
         edit(
             "version-of-sync",
             brokers(json!({ "replication": { "mode": "Sync" } })),
-            json!({ "version": "0.1.1" }),
+            json!({ "version": "0.3.1" }),
             2,
         ),
         edit(
             "version-of-one-sync-group",
             brokers(json!({ "groups": 1, "replication": { "mode": "Sync" } })),
-            json!({ "version": "0.1.1" }),
+            json!({ "version": "0.3.1" }),
             2,
         ),
         edit(
@@ -71,14 +71,14 @@ fn edits() -> Vec<Edit> {
         edit(
             "supervised",
             brokers(json!({ "rollout": { "approval": "Supervised" } })),
-            json!({ "version": "0.1.1" }),
+            json!({ "version": "0.3.1" }),
             2,
         ),
         edit("refused-shrink", same(), storage(json!({ "size": "5Gi" })), 1),
         edit("refused-immutable", same(), storage(json!({ "storageClassName": "fast" })), 1),
         edit("refused-field", same(), brokers(json!({ "replicasPerGroup": 9 })), 1),
         edit("refused-key", same(), brokers(json!({ "config": { "brokerId": "1" } })), 1),
-        edit("refused-version", same(), json!({ "version": "0.3.0" }), 1),
+        edit("refused-version", same(), json!({ "version": "0.5.0" }), 1),
         edit("refused-last-group", same(), brokers(json!({ "groups": 0 })), 1),
         edit(
             "refused-scale-in",
@@ -98,7 +98,7 @@ fn document(edits: &[&Value]) -> Value {
     let mut document = json!({
         "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
         "spec": {
-            "version": "0.1.0",
+            "version": "0.3.0",
             "nameServers": { "replicas": 1 },
             "brokers": { "groups": 2, "replicasPerGroup": 2, "storage": { "size": "10Gi" } },
         },

@@ -2,7 +2,6 @@
 //! master.
 
 use protocol::bodies::failover::{GroupState, Register};
-use protocol::reasons::legacy::STATE_OUTDATED;
 
 use super::{Group, MAX_MEMBERS, Member, Rejected, State};
 
@@ -61,7 +60,7 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
     }
     if group.state.epoch > 0 && *promised > group.state.epoch {
         return Err(format!(
-            "member {member} of {name} has seen epoch {promised}, the controllers only {}: {STATE_OUTDATED}; \
+            "member {member} of {name} has seen epoch {promised}, the controllers only {}: their state is outdated; \
              rebuild them",
             group.state.epoch
         ));

@@ -265,7 +265,6 @@ impl Drop for ConnectionPermit {
 
 #[cfg(test)]
 mod tests {
-    use protocol::codes::ResponseCode;
 
     use super::*;
 
@@ -304,9 +303,12 @@ mod tests {
         let (meter, now) = meter(sending(1000), false);
         let admit = |amount, now| meter.admit(Rate::SendBytes, amount, now, 2 * SECOND);
         assert_eq!(admit(3500, now), Ok(Duration::ZERO));
-        let error = admit(9000, now).unwrap_err().to_string();
-        assert!(error.starts_with("User:ann exceeds its quota sendBytesPerSecond=1000"), "{error}");
-        assert_eq!(Rejection::read(ResponseCode::SYSTEM_BUSY, None, &error), Some(Rejection::RateQuota));
+        let error = admit(9000, now).unwrap_err();
+        assert!(
+            error.to_string().starts_with("User:ann exceeds its quota sendBytesPerSecond=1000"),
+            "{error}"
+        );
+        assert_eq!(error.rejection(), Some(Rejection::RateQuota));
         assert_eq!(admit(u64::MAX, now + SECOND), Ok(2 * SECOND));
         assert_eq!(meter.delay(Rate::Requests, now), Duration::ZERO);
     }
@@ -346,7 +348,6 @@ mod tests {
         assert_eq!(meter.delay(Rate::SendBytes, now), Duration::ZERO);
         let exceeded = meter.connect().unwrap_err();
         assert_eq!(exceeded.rejection(), None);
-        assert_eq!(Rejection::read(ResponseCode::SYSTEM_BUSY, None, &exceeded.to_string()), None);
         drop(permits);
         assert!(meter.connect().is_ok());
     }

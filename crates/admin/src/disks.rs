@@ -47,7 +47,7 @@ pub struct Disk {
 pub enum Note {
     Unreachable,
     Denied,
-    /// A Java broker, or an older release.
+    /// A Java broker.
     Unsupported,
     Failed {
         error: String,
@@ -138,7 +138,7 @@ impl fmt::Display for Note {
             Note::Unreachable => write!(out, "no response; see gantry status"),
             Note::Denied => write!(out, "disk usage needs the Get permission on the cluster"),
             Note::Unsupported => {
-                write!(out, "Java brokers and older releases report neither growth nor bytes per topic")
+                write!(out, "Java brokers report neither growth nor bytes per topic")
             }
             Note::Failed { error } => write!(out, "{error}"),
             Note::JustStarted => write!(
@@ -178,7 +178,7 @@ async fn query<T: JsonBody>(connections: &Connections, row: &Row, code: RequestC
     let request =
         |client| async move { Call { client: &client, code, timeout: TABLE_TIMEOUT }.json(&NoFields).await };
     connections.call(&row.address, request).await.map_err(|error: RequestError| match error.response_code() {
-        // The row proves the permission. An older release denies unknown requests to all but super users.
+        // The row proves the permission. So a denial means that the broker does not know the request.
         Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED | ResponseCode::NO_PERMISSION) => Note::Unsupported,
         _ => Note::Failed { error: error_chain(&error) },
     })

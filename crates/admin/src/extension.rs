@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 /// Time for one page of a list or a search, which can have several MiB.
 pub(crate) const PAGE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Returns `None` if the broker may not know the request. With access control, an older broker denies an unknown
+/// Returns `None` if the broker may not know the request. With access control, a broker may deny an unknown
 /// request to all but super users. If the denial is real, the requests that replace this one are denied too.
 pub(crate) fn if_supported<T>(result: Result<T, RequestError>) -> Result<Option<T>, RequestError> {
     match result {

@@ -437,7 +437,7 @@ fn host(address: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use protocol::reasons::legacy;
+    use protocol::reasons::parse_warnings;
 
     use super::*;
 
@@ -733,7 +733,8 @@ mod tests {
     #[test]
     fn advisory_warnings_are_listed_but_are_not_problems() {
         let status = |attention: &str| {
-            let stats = [("attention".to_owned(), attention.to_owned())];
+            let stats =
+                Warning::to_stats(&parse_warnings(attention)).map(|(key, text)| (key.to_owned(), text));
             let master = Ok(BrokerReport::read(&stats.into(), None));
             evaluate(vec![broker("a", 0, "h:1", master), broker("a", 1, "h:2", slave(0, None))])
         };
@@ -747,7 +748,7 @@ mod tests {
     fn a_fault_that_any_broker_reports_is_a_problem_and_a_repair_is_not() {
         let status = |attention: &str| {
             let slave = slave(0, Some("h:5"))
-                .map(|response| BrokerReport { attention: legacy::warnings(attention), ..response });
+                .map(|response| BrokerReport { attention: parse_warnings(attention), ..response });
             evaluate(vec![
                 broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
                 broker("a", 1, "h:2", slave),

@@ -95,9 +95,7 @@ pub enum Refusal {
     NoOriginal(String),
     #[error("{0} has no master; wait until it is back")]
     NoMaster(String),
-    #[error(
-        "{0} runs Apache RocketMQ or an older Gantry, and cannot resend to one group; resend to all groups"
-    )]
+    #[error("{0} runs Apache RocketMQ, and cannot resend to one group; resend to all groups")]
     OldBroker(String),
     #[error("cannot resend only to group {group}: {why}")]
     Undeliverable { group: String, why: Undeliverable },

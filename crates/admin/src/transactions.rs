@@ -40,7 +40,7 @@ pub struct Transactions {
 pub enum Open {
     /// The list that the master returned.
     Known(OpenTransactions),
-    /// An upper bound, for Java and older Gantry masters that do not support the request.
+    /// An upper bound, for Java masters, which do not support the request.
     AtMost(i64),
     /// No master is registered.
     NoMaster,

@@ -84,8 +84,7 @@ impl Environment {
 
     /// Returns a copy whose brokers have `count` worker threads.
     pub fn with_workers(&self, count: usize) -> Self {
-        // Builds without the setting `workerThreads` follow the runtime's own variable.
-        self.with_variable("GANTRY_WORKER_THREADS", count).with_variable("TOKIO_WORKER_THREADS", count)
+        self.with_variable("GANTRY_WORKER_THREADS", count)
     }
 
     /// Returns the command that starts a broker, without its settings file.

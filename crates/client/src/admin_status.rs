@@ -54,12 +54,9 @@ pub struct AdminStatus {
     /// lost write permission still accepts messages (`writeGraceMillis`).
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
-    /// Warnings for an administrator. Older brokers send only `attention`.
+    /// Warnings for an administrator.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
-    /// The same warnings for older readers, each as `Reason: text`.
-    #[serde(default)]
-    pub attention: Vec<String>,
     /// Absent without an archive, unless the broker is restoring a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,

@@ -17,7 +17,7 @@ const DISPLAY_ONLY: [RequestCode; 4] = [
     RequestCode::MQTT_RETAINED,
 ];
 
-/// Returns the counts of one master, or `None` if it is a Java broker or an older version.
+/// Returns the counts of one master, or `None` if it is a Java broker.
 pub async fn status(client: &Client) -> Result<Option<Status>, RequestError> {
     let call = Call { client, code: RequestCode::MQTT_STATUS, timeout: TIMEOUT };
     none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, binary(call, &[]).await)

@@ -116,7 +116,7 @@ pub async fn unregister_broker(client: &Client, broker: &BrokerIdentity<'_>) -> 
 /// then announces each change on this connection.
 ///
 /// # Errors
-/// `REQUEST_CODE_NOT_SUPPORTED` from Apache's name server and from an earlier Gantry.
+/// `REQUEST_CODE_NOT_SUPPORTED` from Apache's name server.
 pub async fn compare_kv_config(
     client: &Client,
     own: &EncodedHistory,
@@ -188,7 +188,6 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use protocol::requests::REGISTRATION_PENDING;
     use remoting::ClientOptions;
 
     use super::*;
@@ -199,10 +198,10 @@ mod tests {
         let call = Arc::new(AtomicUsize::new(0));
         let counted = call.clone();
         let server = mock_server::start(move |request| match request.field("topic") {
-            Some("T") if counted.fetch_add(1, Ordering::SeqCst) < 2 => MockResponse::error(
-                ResponseCode::TOPIC_NOT_EXIST,
-                &format!("no route, {REGISTRATION_PENDING}"),
-            ),
+            Some("T") if counted.fetch_add(1, Ordering::SeqCst) < 2 => {
+                MockResponse::fields(&[(Rejection::FIELD, "RegistrationPending")])
+                    .with_code(ResponseCode::TOPIC_NOT_EXIST)
+            }
             Some("T") => MockResponse::body(mock_server::route("a", "a:1", 1)),
             _ => MockResponse::error(ResponseCode::TOPIC_NOT_EXIST, "no route"),
         })

@@ -9,20 +9,18 @@ use remoting::Client;
 use crate::broker::TIMEOUT;
 use crate::error::{Call, RequestError, none_on};
 
-/// Returns a master's ordered and placed topics, and those in `also`. `None` if its release has no queue lists.
-pub async fn ordered_topics(
-    master: &Client,
-    also: &TopicNames,
-) -> Result<Option<OrderedTopics>, RequestError> {
+/// Returns a master's ordered and placed topics, and those in `also`.
+pub async fn ordered_topics(master: &Client, also: &TopicNames) -> Result<OrderedTopics, RequestError> {
     query(master, RequestCode::GET_ORDERED_TOPICS, also).await
 }
 
-/// Returns which queue lists a name server has in its routes. `None` if its release has no queue lists.
+/// Returns which queue lists a name server has in its routes. `None` from Apache's name server.
 pub async fn served(
     name_server: &Client,
     topics: &TopicNames,
 ) -> Result<Option<ServedLayouts>, RequestError> {
-    query(name_server, RequestCode::GET_QUEUE_LAYOUTS, topics).await
+    let served = query(name_server, RequestCode::GET_QUEUE_LAYOUTS, topics).await;
+    none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, served)
 }
 
 /// Replaces the state of a topic's queue list. On success, it is as durable as an acknowledged message.
@@ -41,9 +39,8 @@ async fn query<T: JsonBody>(
     client: &Client,
     code: RequestCode,
     topics: &TopicNames,
-) -> Result<Option<T>, RequestError> {
+) -> Result<T, RequestError> {
     let call = Call { client, code, timeout: TIMEOUT };
-    let response = call.send_checked(&NoFields, &topics.encode()).await;
-    let response = none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?;
-    response.map(|response| T::decode(&response.body).map_err(|error| call.unreadable(error))).transpose()
+    let response = call.send_checked(&NoFields, &topics.encode()).await?;
+    T::decode(&response.body).map_err(|error| call.unreadable(error))
 }

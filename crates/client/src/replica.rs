@@ -187,12 +187,6 @@ pub async fn store_losses(client: &Client, removed: &RemovedLosses) -> Result<()
     call.send_checked(&NoFields, &removed.encode()).await.map(drop)
 }
 
-/// Returns whether a broker's release serves [`store_losses`].
-pub async fn can_store_losses(client: &Client) -> Result<bool, RequestError> {
-    let page = subscription_page(client, SubscriptionCursor::default()).await;
-    Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, page)?.is_some_and(|page| page.stores_losses))
-}
-
 /// Returns those of the half messages of which the broker has resolved a copy.
 pub async fn resolved_transactions(client: &Client, halves: &HalfCopies) -> Result<HalfCopies, RequestError> {
     let call = new_call(client, RequestCode::GET_RESOLVED_TRANSACTIONS);

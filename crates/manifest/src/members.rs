@@ -102,7 +102,7 @@ pub fn broker(
         ("slaveReadEnable", brokers.slave_read.to_string()),
     ];
     let mut config = brokers.config.clone();
-    // Only set if it differs from the default, so that brokers of earlier releases get the same settings as before.
+    // Only set if it differs from the default, because a changed static setting would restart the brokers of existing clusters.
     if !brokers.deletes_unexpired {
         config.insert(CLEAN_FORCIBLY.to_owned(), false.to_string());
     }

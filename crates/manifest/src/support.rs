@@ -245,7 +245,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: dev, annotations: { a: b } }
 spec:
-  version: 0.1.0
+  version: 0.3.0
   stopped: true
   listeners: [{ name: internal, type: PodIP, port: 20911 }]
   brokers: { groups: 3, storage: { size: 1Gi, storageClassName: fast }, scaleIn: { minDrainTime: 1s } }

@@ -2,8 +2,13 @@
 
 use settings::features::Feature;
 
+use crate::problem::Problem;
+
 /// The version of this build.
 pub const CURRENT: &str = env!("CARGO_PKG_VERSION");
+
+/// The oldest version whose clusters the operator runs. `gantry up` runs its own servers for any version.
+pub const OLDEST_SUPPORTED: &str = "0.3.0";
 
 /// The allowed version steps, for error messages.
 pub const ALLOWED_JUMPS: &str = "one minor version up or down at a time, and 1.0 follows the last 0.x";
@@ -44,6 +49,30 @@ pub fn can_jump(from: &str, to: &str) -> bool {
     }
 }
 
+/// Returns whether a version is older than [`OLDEST_SUPPORTED`]. An unparsable one is not.
+pub fn is_too_old(version: &str) -> bool {
+    numbers(version).is_some() && is_later(OLDEST_SUPPORTED, version)
+}
+
+/// Returns the message for a cluster that runs a version which [is too old](is_too_old).
+pub fn runs_too_old(version: &str) -> String {
+    format!(
+        "the cluster runs version {version}, and this operator supports {OLDEST_SUPPORTED} and later; install operator \
+         {OLDEST_SUPPORTED}, set spec.version to {OLDEST_SUPPORTED}, wait until status.version shows it, and then upgrade \
+         the operator"
+    )
+}
+
+/// Returns why the operator does not start servers of a version, if it does not.
+pub fn request_problem(version: &str) -> Option<Problem> {
+    is_too_old(version).then(|| {
+        let text = format!(
+            "the operator supports {OLDEST_SUPPORTED} and later; set it to {OLDEST_SUPPORTED} or later"
+        );
+        Problem::with_value("spec.version", version, text)
+    })
+}
+
 /// Returns why brokers that use these features cannot be rolled back from one version to another, if they cannot.
 pub fn rollback_problem(from: &str, to: &str, used: impl IntoIterator<Item = Feature>) -> Option<String> {
     let is_rollback = numbers(from).zip(numbers(to)).is_some_and(|(from, to)| to[..2] < from[..2]);
@@ -63,37 +92,6 @@ pub fn is_later(version: &str, other: &str) -> bool {
     numbers(version).is_none_or(|version| Some(version) > numbers(other))
 }
 
-/// Returns whether the gateways of a version keep MQTT's state in brokers, and its brokers can store that state.
-pub fn has_mqtt_state(version: &str) -> bool {
-    !is_later("0.2.0", version)
-}
-
-/// Returns whether all name servers of a version give producers the fixed queue lists of ordered topics.
-pub fn has_queue_lists(version: &str) -> bool {
-    !is_later("0.3.0", version)
-}
-
-/// Whether the servers of a version know the settings `warmUpPeers`, `workerThreads` and those of the remoting port.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NewSettings {
-    Unknown,
-    /// Some builds of the version know them, and the others ignore them.
-    Tolerated,
-    Known,
-}
-
-impl NewSettings {
-    pub fn of(version: &str) -> NewSettings {
-        if is_later("0.2.0", version) {
-            NewSettings::Unknown
-        } else if is_later("0.3.0", version) {
-            NewSettings::Tolerated
-        } else {
-            NewSettings::Known
-        }
-    }
-}
-
 fn numbers(version: &str) -> Option<[u64; 3]> {
     let core = version.split(['-', '+']).next().unwrap_or_default();
     let mut parts = core.split('.').map(|part| part.parse::<u64>().ok());
@@ -107,21 +105,26 @@ mod tests {
     #[test]
     fn versions_change_by_one_minor_number_at_most() {
         let cases = [
-            ("0.1.0", "0.1.9", true),
-            ("0.1.0", "0.2.0-rc.1", true),
-            ("0.2.0", "0.1.3", true),
-            ("0.1.0", "0.3.0", false),
-            ("1.0.0", "0.1.0", false),
+            ("0.3.0", "0.3.9", true),
+            ("1.0.0", "1.1.0-rc.1", true),
+            ("1.1.0", "1.0.3", true),
+            ("1.0.0", "1.2.0", false),
             ("0.2.0", "1.0.0", false),
             ("0.3.0", "1.0.0", true),
             ("1.0.4", "0.3.1", true),
-            ("0.2.0", "1.1.0", false),
-            ("0.2.0", "2.0.0", false),
-            ("odd", "0.1.0", true),
+            ("0.3.0", "1.1.0", false),
+            ("1.0.0", "2.0.0", false),
+            ("odd", "0.3.0", true),
         ];
         for (from, to, allowed) in cases {
             assert_eq!(can_jump(from, to), allowed, "{from} {to}");
         }
+    }
+
+    #[test]
+    fn only_a_readable_version_before_the_oldest_supported_one_is_too_old() {
+        let versions = ["0.1.0", "0.2.9+7", "0.3.0-rc.1", "0.3.0", "1.0.0", "odd", ""];
+        assert_eq!(Vec::from_iter(versions.into_iter().filter(|it| is_too_old(it))), ["0.1.0", "0.2.9+7"]);
     }
 
     #[test]
@@ -132,21 +135,20 @@ mod tests {
 
     #[test]
     fn a_rollback_needs_a_version_with_all_used_features() {
-        use settings::features::{KEEP_UNEXPIRED, MQTT_STATE};
+        let used = Feature { name: "later", since: "1.1.0", harm: "lose messages", remedy: "" };
 
         let cases = [
-            ("0.2.0", "0.1.0", MQTT_STATE, false),
-            ("0.3.0", "0.2.0", MQTT_STATE, true),
-            ("0.3.0", "0.2.0", KEEP_UNEXPIRED, false),
-            ("0.2.1", "0.2.0", KEEP_UNEXPIRED, true),
-            ("0.1.0", "0.2.0", KEEP_UNEXPIRED, true),
+            ("1.1.0", "1.0.0", false),
+            ("1.2.0", "1.1.0", true),
+            ("1.0.1", "1.0.0", true),
+            ("0.3.0", "1.0.0", true),
         ];
-        for (from, to, used, allowed) in cases {
-            assert_eq!(rollback_problem(from, to, [used]).is_none(), allowed, "{from} {to} {}", used.name);
+        for (from, to, allowed) in cases {
+            assert_eq!(rollback_problem(from, to, [used]).is_none(), allowed, "{from} {to}");
         }
         assert_eq!(
-            rollback_problem("0.2.0", "0.1.0", [MQTT_STATE]).unwrap(),
-            "the brokers use the feature mqtt-state, and 0.1.0 would lose MQTT sessions and retained messages; keep 0.2.0"
+            rollback_problem("1.1.0", "1.0.0", [used]).unwrap(),
+            "the brokers use the feature later, and 1.0.0 would lose messages; keep 1.1.0"
         );
     }
 }

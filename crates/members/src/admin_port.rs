@@ -16,7 +16,6 @@ use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use planner::observed::{ArchiveRole, Observation, ObservedBroker, ObservedController, StoreState};
 use planner::step::ControllerCommand;
-use protocol::reasons::legacy;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::debug;
@@ -214,11 +213,7 @@ fn convert_status(status: AdminStatus) -> ObservedBroker {
         config_hash: status.config_hash,
         permission: status.permission,
         disk_used_percent: status.disk_used_percent,
-        warnings: if status.warnings.is_empty() {
-            legacy::warnings(&status.attention.join("; "))
-        } else {
-            status.warnings
-        },
+        warnings: status.warnings,
         archive,
         has_mqtt_journal: status.has_mqtt_journal,
         may_have_ordered_topics: status.has_ordered_topics != Some(false),
@@ -234,7 +229,6 @@ fn error_text(body: &[u8]) -> String {
 mod tests {
     use std::net::SocketAddr;
 
-    use protocol::reasons::Warning;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio::sync::mpsc;
@@ -242,7 +236,7 @@ mod tests {
     use super::*;
     use crate::Token;
 
-    const STATUS: &str = r#"{"version":"0.1.0","role":"Slave","brokerName":"g","brokerId":1,"storeId":"ab",
+    const STATUS: &str = r#"{"version":"0.3.0","role":"Slave","brokerName":"g","brokerId":1,"storeId":"ab",
         "state":"VolumeLost","ready":false,"reason":"empty","logBegin":null,"logEnd":null,"masterEnd":null,
         "lagBytes":null,"lagMillis":null,"inSync":false,"configRevision":7,"configHash":"h","permission":4,
         "diskUsedPercent":12}"#;
@@ -287,23 +281,12 @@ mod tests {
         AdminPort { address, token: Token("secret".to_owned()), caller: Default::default() }
     }
 
-    #[test]
-    fn warnings_are_typed_unless_the_broker_sends_only_texts() {
-        let mut status: AdminStatus = serde_json::from_str(STATUS).unwrap();
-        status.attention = vec!["LogRepaired: this; that".to_owned()];
-        let untyped = Warning::Other { reason: "LogRepaired".to_owned(), text: "this; that".to_owned() };
-        assert_eq!(convert_status(status.clone()).warnings, [untyped]);
-
-        status.warnings = vec![Warning::LogRepaired];
-        assert_eq!(convert_status(status).warnings, [Warning::LogRepaired]);
-    }
-
     #[tokio::test]
     async fn status_request_sends_the_token_on_a_new_connection() {
         let (address, mut requests) = server(http("200 OK", STATUS)).await;
         let ports = AdminPorts::new(128);
         let expected = ObservedBroker {
-            version: "0.1.0".to_owned(),
+            version: "0.3.0".to_owned(),
             broker_id: 1,
             epoch: 0,
             store_id: Some("ab".to_owned()),

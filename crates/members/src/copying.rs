@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, Connections, RequestError, broker, replica, survey};
+use client::{Client, Connections, broker, replica, survey};
 use layout::{declared, is_state_attribute};
 use planner::observed::ExclusiveMetadata;
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
@@ -34,7 +34,7 @@ impl Missing {
 
     /// Creates or replaces the entries on a master.
     async fn create_on(&self, master: &Client) -> Result<(), QueryError> {
-        try_join_limited(self.topics.iter().map(|topic| create_topic(master, topic))).await?;
+        try_join_limited(self.topics.iter().map(|topic| broker::create_topic(master, topic))).await?;
         try_join_limited(self.groups.iter().map(|group| broker::create_group(master, group))).await?;
         try_join_limited(self.modes.iter().map(|mode| broker::set_request_mode(master, mode))).await?;
         try_join_limited(self.accounts.iter().map(|account| account.put(master))).await.map(drop)
@@ -48,14 +48,6 @@ impl Missing {
         let users = self.accounts.iter().map(|account| format!("user {}", account.user.username));
         topics.chain(groups).chain(modes).chain(users).take(3).collect::<Vec<_>>().join(", ")
     }
-}
-
-async fn create_topic(master: &Client, topic: &TopicConfig) -> Result<(), RequestError> {
-    if topic.attributes.keys().any(|key| declared::is_gantry_attribute(key)) {
-        // Only this request lets an older release store attributes that it does not know.
-        return broker::create_topics(master, vec![topic.clone()], broker::TIMEOUT).await;
-    }
-    broker::create_topic(master, topic).await
 }
 
 /// The reason why a copy is incomplete.
@@ -84,14 +76,14 @@ pub(crate) async fn missing(
     copying: &MetadataCopy,
 ) -> Result<Missing, QueryError> {
     let to = open(connections, &copying.to).await?;
-    let from = read_sources(connections, copying, &to).await?;
+    let from = read_sources(connections, copying).await?;
     Ok(compare(&from, &read_inherited(&to, copying).await?))
 }
 
 /// Creates the missing entries, verifies them by reading back, and returns their number.
 pub(crate) async fn copy(connections: &Connections, copying: &MetadataCopy) -> Result<u32, CopyError> {
     let to = open(connections, &copying.to).await?;
-    let from = read_sources(connections, copying, &to).await?;
+    let from = read_sources(connections, copying).await?;
     let wanted = compare(&from, &read_inherited(&to, copying).await?);
     wanted.create_on(&to).await?;
     let left = compare(&from, &read_inherited(&to, copying).await?);
@@ -132,20 +124,12 @@ async fn read_all(connections: &Connections, masters: &[Master]) -> Result<Vec<B
     try_join_limited(clients.iter().map(read)).await
 }
 
-/// Reads the metadata of the sources, without what the version of the target `to` cannot store.
 async fn read_sources(
     connections: &Connections,
     copying: &MetadataCopy,
-    to: &Client,
 ) -> Result<Vec<BrokerMetadata>, QueryError> {
     let clients = open_all(connections, &copying.from).await?;
-    let mut from = try_join_limited(clients.iter().map(|client| read_inherited(client, copying))).await?;
-    accounts::drop_unsupported_quotas(
-        from.iter_mut().flat_map(|metadata| &mut metadata.accounts).collect(),
-        to,
-    )
-    .await?;
-    Ok(from)
+    try_join_limited(clients.iter().map(|client| read_inherited(client, copying))).await
 }
 
 /// Reads the metadata that a joining (newly added) broker group inherits.

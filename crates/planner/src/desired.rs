@@ -5,8 +5,8 @@ pub mod last_accepted;
 pub(crate) mod topology;
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::{ClusterSpec, Listener, ListenerType, Stateless, TlsMode};
-use manifest::versions::{has_mqtt_state, is_version};
+use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
+use manifest::versions::is_version;
 use manifest::{Effective, Validated, resolve};
 
 use crate::access::Record;
@@ -164,19 +164,8 @@ impl<'a> Desired<'a> {
         self.listeners().find(|(listener, _)| listener.name == INTERNAL).map_or(NAME_SERVER, |(_, port)| port)
     }
 
-    /// Returns the version that a component should run now. Gateways that keep their state in brokers cannot serve MQTT
-    /// with older brokers, so that upgrade reaches them last. It may wait for a maintenance window.
-    pub(crate) fn version_of(&self, component: &str) -> &str {
-        let wanted = &self.effective.version;
-        // An image that the manifest names is deployed at once, and needs the settings of the new version.
-        let can_wait =
-            component == Stateless::Gateway.as_str() && self.spec().image.overrides.gateway.is_none();
-        let must_wait = |running: &&String| can_wait && has_mqtt_state(wanted) && !has_mqtt_state(running);
-        self.observed.cluster.status.version.as_ref().filter(must_wait).unwrap_or(wanted)
-    }
-
     pub(crate) fn labels(&self, part: Part) -> std::collections::BTreeMap<String, String> {
-        crate::labels::labels(&self.names.cluster, part, self.version_of(part.component()))
+        crate::labels::labels(&self.names.cluster, part, &self.effective.version)
     }
 
     pub(crate) fn selector(&self, part: Part) -> std::collections::BTreeMap<String, String> {

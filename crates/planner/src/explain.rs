@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use manifest::cluster::status::{Condition, KeyMove};
 use manifest::{Problems, Validated};
-use protocol::reasons::legacy;
+use protocol::reasons::parse_warnings;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -275,7 +275,7 @@ fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
 
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
         // The first part of an unready member's message is the reason why it is not ready.
-        let warnings = legacy::warnings(member.message.as_deref().unwrap_or_default());
+        let warnings = parse_warnings(member.message.as_deref().unwrap_or_default());
         let warnings = warnings.iter().skip(usize::from(!member.ready));
         for warning in warnings.filter(|warning| !warning.reason().is_empty()) {
             findings.push(finding_for_reason(
@@ -675,11 +675,11 @@ Available=False GroupWithoutMaster
     fn a_manifest_is_explained_without_a_cluster() {
         let head = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n";
         let good = manifest::load(&format!(
-            "{head}spec: {{ version: 0.1.0, brokers: {{ storage: {{ size: 1Gi }} }} }}"
+            "{head}spec: {{ version: 0.3.0, brokers: {{ storage: {{ size: 1Gi }} }} }}"
         ));
         assert!(of_manifest(&good).ready);
         let bad = manifest::load(&format!(
-            "{head}spec: {{ version: 0.1.0, brokers: {{ replicasPerGroup: 9, config: {{ brokerId: '1' }}, storage: {{ size: 1Gi }} }} }}"
+            "{head}spec: {{ version: 0.3.0, brokers: {{ replicasPerGroup: 9, config: {{ brokerId: '1' }}, storage: {{ size: 1Gi }} }} }}"
         ));
         let explanation = of_manifest(&bad);
         let expected = [("SpecAccepted=False", "ForbiddenConfigKey"), ("SpecAccepted=False", "InvalidSpec")];

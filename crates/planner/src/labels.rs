@@ -148,7 +148,7 @@ pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, Stri
 }
 
 /// Returns the value of the label [`VERSION`], which cannot contain the `+` of `+build`.
-pub(crate) fn version_label(version: &str) -> String {
+fn version_label(version: &str) -> String {
     label_value(&version.replace('+', "_"))
 }
 

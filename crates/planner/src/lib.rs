@@ -15,6 +15,7 @@
 //! | `access` | the Secret with security modes, certificates and users |
 //! | `archive` | the brokers' archive settings and the Secrets that they name |
 //! | `faults` | faults that leave every pod ready |
+//! | `old_version` | clusters that are too old for this operator |
 //! | `documents` | plans topics, consumer groups and users |
 //! | `queue_lists` | plans the fixed queue lists of ordered topics, and the moves of their keys |
 //! | `in_memory` | an in-memory Kubernetes that executes steps |
@@ -37,6 +38,7 @@ pub mod labels;
 pub mod names;
 pub mod object;
 pub mod observed;
+pub mod old_version;
 mod plan;
 pub mod properties;
 pub mod queue_lists;

@@ -267,8 +267,6 @@ pub struct ObservedPod {
     pub image: String,
     /// Names of the ConfigMaps it mounts.
     pub config_maps: BTreeSet<String>,
-    /// Whether it mounts the Secret `<cluster>-access`. Pods created by older operators do not.
-    pub mounts_access: bool,
     pub node: Option<String>,
     pub host_ip: Option<String>,
     /// Whether its condition `Ready` is true.
@@ -318,7 +316,7 @@ pub struct ObservedBroker {
     pub master: bool,
     /// The epoch of its current role, or 0 without elections.
     pub epoch: u64,
-    /// The latest epoch that its store has seen. Older brokers do not report it.
+    /// The latest epoch that its store has seen. `None` while the store is not open, and without elections.
     pub promised_epoch: Option<u64>,
     pub store_id: Option<String>,
     pub store: StoreState,
@@ -344,7 +342,7 @@ pub struct ObservedBroker {
     pub has_mqtt_journal: bool,
     /// False if it is known to have no topic that is ordered, placed or consumed in order.
     pub may_have_ordered_topics: bool,
-    /// The names of the [features](manifest::features) that its store uses. Builds before the list report none.
+    /// The names of the [features](manifest::features) that its store uses.
     pub features: Vec<String>,
 }
 

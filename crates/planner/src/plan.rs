@@ -7,7 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
 use crate::desired::Desired;
-use crate::desired::check::{check, predecessor_uid, retired_by_restore};
+use crate::desired::check::{check, predecessor_uid, retired_by_restore, runs_old_version};
 use crate::desired::topology::Topology;
 use crate::labels::FINALIZER;
 use crate::object::Object;
@@ -119,6 +119,13 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     }
 
     outcome.waiting.extend(observed.cluster.deleting.then(delete::protected));
+    if let Some(rejection) = runs_old_version(desired) {
+        outcome.rejections.push(rejection);
+        // The previous operator may have closed a Service just before it stopped, and nothing else would open it.
+        outcome.steps = open_closed_services(observed);
+        return outcome;
+    }
+
     if desired.is_paused() {
         outcome.steps = open_closed_services(observed);
         key_moves::plan(desired, &mut outcome);
@@ -178,7 +185,6 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
     let views = rollout_views(desired, members, &outcome.records);
     let name_servers = restart_name_servers(desired, members, &views, outcome);
     let phase = controllers::plan_restarts(desired, members, name_servers, outcome);
-    let phase = key_moves::delay_upgrade(desired, phase, outcome);
     let decision = decide_rollout(desired, members, &views, &phase, outcome);
 
     let (topology, volumes) = decide_topology(desired, members, outcome, &decision);

@@ -9,7 +9,6 @@
 //! | `moves.rs` | the next step towards that list |
 //! | `wait.rs` | what a move can wait for |
 //! | `holds.rs` | what keeps a broker group from joining or leaving |
-//! | `rollback.rs` | what keeps a cluster from a version without queue lists |
 //! | `affected.rs` | the topics that a change of broker groups affects, for the status, events and plans |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,14 +22,12 @@ pub mod affected;
 mod holds;
 mod moves;
 mod observed;
-mod rollback;
 mod target;
 mod topic;
 mod wait;
 
 pub use holds::Hold;
 pub use observed::{LateReader, MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
-pub(crate) use rollback::SilentGroup;
 pub use wait::Wait;
 
 /// Remoting clients fetch routes every 30 seconds. The rest covers rounding and the request itself.

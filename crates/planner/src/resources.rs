@@ -28,7 +28,6 @@ mod monitors;
 mod name_server_services;
 pub(crate) mod name_servers;
 mod network_policies;
-mod new_settings;
 pub(crate) mod pod;
 pub(crate) mod pod_template;
 mod relays;

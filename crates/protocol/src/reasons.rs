@@ -1,11 +1,11 @@
 //! Reasons that one Gantry component reports and another acts on.
 //!
 //! Each is sent as a typed value next to its English text. Readers use the value, and accept one that they do not know.
-//! Older releases send and match only the text, so a released text never changes. Only [`legacy`] parses it.
 
-pub mod legacy;
+mod joined;
 mod rejection;
 mod warning;
 
+pub use joined::parse_warnings;
 pub use rejection::Rejection;
 pub use warning::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};

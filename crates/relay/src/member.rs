@@ -21,7 +21,7 @@ pub(crate) enum State {
     /// It has no address.
     Absent,
     Up(SocketAddr, Answer),
-    /// It does not answer, but may serve clients. Either it has never answered, like an older version, or no broker
+    /// It does not answer, but may serve clients. Either it has never answered, or no broker
     /// answers, so that the fault is probably the relay's own.
     Unknown(SocketAddr),
     /// It has stopped answering while other brokers answer, or another pod has its address.

@@ -145,8 +145,10 @@ impl Response {
 
     /// Returns why a Gantry server rejected the request, if it says more than the code.
     pub fn rejection(&self) -> Option<Rejection> {
-        let remark = self.remark.as_deref().filter(|_| self.code != ResponseCode::SUCCESS)?;
-        Rejection::read(self.code, self.field(Rejection::FIELD).as_deref(), remark)
+        if self.code == ResponseCode::SUCCESS {
+            return None;
+        }
+        Rejection::read(&self.field(Rejection::FIELD)?)
     }
 }
 

@@ -49,11 +49,3 @@ pub const ALL: [Feature; 4] = [ARCHIVE, KEEP_UNEXPIRED, MQTT_STATE, QUOTAS];
 pub fn find(name: &str) -> Option<Feature> {
     ALL.into_iter().find(|feature| feature.name == name)
 }
-
-impl Feature {
-    /// Returns whether some build that reads only the format number of a store has it. Only the format can stop those
-    /// builds, so a store with any other feature gets a format that they refuse.
-    pub fn predates_feature_list(&self) -> bool {
-        self.since == "0.2.0"
-    }
-}

@@ -3,16 +3,14 @@
 //!
 //! | Format | Meaning |
 //! |---|---|
-//! | 1 | Every release since 0.2.0 has the listed features. |
-//! | 2 | The same files, but a release must have each listed feature. Those that do not read the list refuse this format. |
+//! | 1 | The list of features is optional. |
+//! | 2 | The same files. A release must have each listed feature. |
 //!
 //! So a new feature needs a name, not a new format.
 
 use serde::Deserialize;
 
-/// The format of a store that releases may open without reading its features.
-pub const FIRST_FORMAT: u32 = 1;
-/// The highest format that this release reads.
+/// The format that this release writes, and the highest that it reads.
 pub const FORMAT: u32 = 2;
 
 /// The store was written by a later release.

@@ -373,9 +373,7 @@ async fn find(gateway: &Gateway) -> Result<String> {
     match (unknown, statuses.iter().find(|(status, _)| status.is_ok())) {
         (Some(error), _) => Err(error.clone()),
         (None, Some((_, name))) => Ok((*name).clone()),
-        (None, None) => {
-            Err(ResponseError::internal("no master supports MQTT; upgrade the brokers before the gateways"))
-        }
+        (None, None) => Err(ResponseError::internal("no master supports MQTT; gateways need Gantry brokers")),
     }
 }
 

@@ -234,7 +234,7 @@ impl Reader {
         if error.code != Code::ProxyTimeout {
             self.report("unreadable", &error.message);
         }
-        // A broker of an older release, or Apache's, will not serve the next request either.
+        // A broker that rejects the request, such as Apache's, will not serve the next request either.
         sleep(if error.code == Code::ProxyTimeout { ERROR_PAUSE } else { AVOID_TIME }).await;
         false
     }

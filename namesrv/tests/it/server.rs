@@ -19,7 +19,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
-use protocol::requests::{BrokerIdentity, EncodeExt, Fields, NoFields, REGISTRATION_PENDING, RegisterBroker};
+use protocol::requests::{BrokerIdentity, EncodeExt, Fields, NoFields, RegisterBroker};
 use remoting::{Client, ClientOptions, Response};
 use testkit::wait::asynchronous::until_within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -255,7 +255,10 @@ async fn unknown_topic_and_unknown_code_are_rejected_with_java_remarks() {
     let (code, remark) = code_and_remark(&response);
     assert_eq!(code, 17);
     assert!(remark.starts_with("No topic route info in name server for the topic: T9\n"), "{remark}");
-    assert!(remark.contains(REGISTRATION_PENDING), "brokers may not have had the time to register: {remark}");
+    assert!(
+        remark.contains("brokers register still"),
+        "brokers may not have had the time to register: {remark}"
+    );
     assert_eq!(response.field("gantryReason").as_deref(), Some("RegistrationPending"));
 
     tokio::time::pause();
@@ -551,7 +554,7 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
     }
 }
 
-/// Brokers of an earlier version keep no copy, so an upgrade depends on this.
+/// No broker may have a copy yet.
 #[tokio::test]
 async fn no_route_is_served_before_the_order_configuration_arrives_from_a_warm_up_peer() {
     let old = Server::start("").await;

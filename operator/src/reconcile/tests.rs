@@ -138,7 +138,7 @@ impl Fixture {
 
 fn small_spec() -> Value {
     json!({
-        "version": "0.1.0",
+        "version": "0.3.0",
         "nameServers": { "replicas": 1 },
         "brokers": { "groups": 1, "replicasPerGroup": 1, "storage": { "size": "1Gi" } },
     })
@@ -273,7 +273,7 @@ async fn disruption_budget_that_cannot_be_patched_is_recreated() {
     let fixture = new_fixture();
     let key = fixture.create_cluster(
         "c",
-        json!({ "version": "0.1.0", "brokers": { "groups": 1, "storage": { "size": "1Gi" } } }),
+        json!({ "version": "0.3.0", "brokers": { "groups": 1, "storage": { "size": "1Gi" } } }),
     );
     fixture.settle(&key).await;
     let path = path_of(&ObjectRef::new(Kind::PodDisruptionBudget, "c-broker"));

@@ -125,7 +125,7 @@ fn create_clusters(store: &SharedServer, clusters: usize) {
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,
             "metadata": { "name": name, "namespace": NAMESPACE },
             "spec": {
-                "version": "0.1.0",
+                "version": "0.3.0",
                 "brokers": {
                     "groups": 3, "replicasPerGroup": 3, "replication": { "mode": "Async" },
                     "storage": { "size": "10Gi" },

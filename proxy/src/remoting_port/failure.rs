@@ -55,7 +55,7 @@ pub enum Outage {
     )]
     ProxyDenied(String),
     #[error(
-        "its master cannot match ACLs against the addresses of a proxy's clients; upgrade the brokers, or {ALTERNATIVE}"
+        "its master cannot match ACLs against the addresses of a proxy's clients; use Gantry brokers, or {ALTERNATIVE}"
     )]
     OldBroker,
 }

@@ -69,7 +69,7 @@ async function up({ groups = 1, replicasPerGroup = 1, ...spec }, ...args) {
     apiVersion: 'gantry.rs/v1alpha1',
     kind: 'RocketMQCluster',
     metadata: { name: 'shop' },
-    spec: { version: '0.1.0', nameServers: { replicas: 1 }, brokers, ...spec },
+    spec: { version: '0.3.0', nameServers: { replicas: 1 }, brokers, ...spec },
   };
   const file = `${folder({ 'shop.yaml': JSON.stringify(manifest) })}/shop.yaml`;
   const { out } = await start(['up', file, '--output', 'json', '--port-offset', OFFSET, ...args], /cluster_ready.*\n/);

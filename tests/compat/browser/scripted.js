@@ -16,7 +16,7 @@ async function cluster() {
     remark: HOSTILE,
     17: '',
     26: `name=${HOSTILE}\ninitAuthenticationUser={"password":"open-sesame"}`,
-    28: { table: { putTps: '5.0 5.0 5.0', attention: HOSTILE } },
+    28: { table: { putTps: '5.0 5.0 5.0', warnings: JSON.stringify([{ reason: '', text: HOSTILE }]) } },
     43: {},
     201: { subscriptionGroupTable: { [HOSTILE]: { groupName: HOSTILE } } },
     202: {},

@@ -5,7 +5,7 @@ metadata:
   name: suites
 spec:
   clusterName: DefaultCluster
-  version: "0.1.0"
+  version: "0.3.0"
   nameServers:
     replicas: 1
   brokers:

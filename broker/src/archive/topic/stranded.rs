@@ -116,7 +116,7 @@ impl Run<'_> {
         self.job.order.topic != self.job.order.target
     }
 
-    /// Clients of earlier releases learn of damage and of rejected messages only from a failure.
+    /// A request without a task learns of damage and of rejected messages only from a failure.
     fn result_for_one_topic(&self) -> Result<RestoreState, Failure> {
         let progress = self.job.progress.lock();
         if !progress.damaged.is_empty() {

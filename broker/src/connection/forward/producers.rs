@@ -4,7 +4,6 @@
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, OwnedFrame};
 use protocol::header::Serialization;
-use protocol::json::JsonBody;
 use protocol::requests::{CheckTransactionState, DecodeExt};
 use remoting::{Client, Mailbox, ServerRequest};
 
@@ -13,24 +12,16 @@ use crate::broker::Broker;
 use crate::handlers::clients::read_heartbeat;
 
 /// Forwards a client's heartbeat or unregistration. This member has already responded, so the master's response is
-/// ignored.
-pub(super) fn announce(master: &Client, frame: &OwnedFrame, may_be_signed: bool) {
+/// ignored. The master registers only the producers.
+pub(super) fn announce(master: &Client, frame: &OwnedFrame) {
     let request = frame.view();
     let code = RequestCode(request.header.code);
-    let mut body = request.body.to_vec();
-    if code == RequestCode::HEART_BEAT {
-        let Ok(mut heartbeat) = read_heartbeat(request.body) else { return };
-        if heartbeat.producer_data_set.is_empty() {
-            return;
-        }
-        // Masters of earlier releases would register the consumers too. A signature covers the body.
-        if !may_be_signed {
-            heartbeat.consumer_data_set.clear();
-            body = heartbeat.encode();
-        }
+    let has_producers = || read_heartbeat(request.body).is_ok_and(|it| !it.producer_data_set.is_empty());
+    if code == RequestCode::HEART_BEAT && !has_producers() {
+        return;
     }
 
-    drop(master.start_verbatim(code, &request.header.ext, &body, FORWARD_TIMEOUT));
+    drop(master.start_verbatim(code, &request.header.ext, request.body, FORWARD_TIMEOUT));
 }
 
 /// Relays a transaction check to the producer. The producer's resolution is a separate request and is forwarded like

@@ -58,8 +58,8 @@ pub(super) struct Upstream {
     is_closing: watch::Sender<bool>,
     /// A result that [`Upstream::progress`] has taken out of `calls`.
     first: Option<Completed>,
-    /// The client's last heartbeat, and whether its signature may matter.
-    heartbeat: Option<(OwnedFrame, bool)>,
+    /// The client's last heartbeat.
+    heartbeat: Option<OwnedFrame>,
 }
 
 impl Upstream {
@@ -82,17 +82,17 @@ impl Upstream {
     /// Forwards a heartbeat or unregistration. A heartbeat is also cached for the next connection. Never opens a
     /// connection, because consumers send heartbeats to every member.
     #[cold]
-    pub fn announce(&mut self, frame: &FrameView<'_>, may_be_signed: bool) {
+    pub fn announce(&mut self, frame: &FrameView<'_>) {
         let is_heartbeat = RequestCode(frame.header.code) == RequestCode::HEART_BEAT;
         let frame = OwnedFrame::of(frame);
         let is_cached = is_heartbeat && frame.size() <= MAX_CACHED_HEARTBEAT_BYTES;
-        self.client.iter().for_each(|master| producers::announce(master, &frame, may_be_signed));
-        self.heartbeat = is_cached.then_some((frame, may_be_signed));
+        self.client.iter().for_each(|master| producers::announce(master, &frame));
+        self.heartbeat = is_cached.then_some(frame);
     }
 
     fn on_connected(&mut self, client: Option<Client>) {
-        if let Some((master, (heartbeat, may_be_signed))) = client.as_ref().zip(self.heartbeat.as_ref()) {
-            producers::announce(master, heartbeat, *may_be_signed);
+        if let Some((master, heartbeat)) = client.as_ref().zip(self.heartbeat.as_ref()) {
+            producers::announce(master, heartbeat);
         }
         self.client = client;
     }

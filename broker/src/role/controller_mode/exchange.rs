@@ -253,7 +253,7 @@ impl Exchange {
             failing: is_failing,
             restarted: !condition.is_caught_up,
             ever_confirmed: history.position(store.ever_confirmed().min(history.end)),
-            begin: Some(history.begin),
+            begin: history.begin,
             damaged: store.is_damaged(),
             has_gaps: store.first_hole().is_some() || condition.has_damaged_tables,
             has_room: condition.has_room,

@@ -105,7 +105,7 @@ async fn unverified_difference(
     let end = end.min(broker.store.opened().end);
     while at < end {
         let remote = match repair::fetch(broker, client, at..end, &own.epochs).await {
-            // The master runs an older release that lacks this request.
+            // The master cannot serve this range, so there is nothing to compare.
             Err(e) if e.response_code().is_some() => break,
             fetched => fetched?,
         };

@@ -214,7 +214,6 @@ async fn sync_subscriptions(
     let local = &broker.offsets.subscriptions;
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Subscriptions);
-        // A master of an earlier release has none either.
         let Some(fetched) = replica::subscriptions(client).await? else { return Ok(SyncOutcome::Applied) };
         if link.applied.changes(Table::Subscriptions) != before {
             continue;

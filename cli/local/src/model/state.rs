@@ -13,10 +13,7 @@ use serde_json::Value;
 
 use super::{LOOPBACK, NAMESPACE, STORAGE_CLASS, UID};
 
-/// The format of a cluster that every release can run.
-const FIRST_FORMAT: u32 = 1;
-/// The highest format that this release reads. It has the same fields as the first, and only keeps releases without fixed
-/// queue lists from a cluster whose messages they would reorder.
+/// The format that this release writes, and the highest that it reads. Format 1 has the same fields.
 const FORMAT: u32 = 2;
 
 /// The state of a cluster that survives a restart of the runner.
@@ -90,10 +87,9 @@ impl PersistedState {
             let ObservedPvc { name, labels, annotations, requested, .. } = claim.clone();
             (name, Claim { labels, annotations, requested })
         });
-        let needs_queue_lists = !kubernetes.cluster.status.topics.depend_on_list.is_empty();
 
         let text = StateFile {
-            format: if needs_queue_lists { FORMAT } else { FIRST_FORMAT },
+            format: FORMAT,
             manifest: self.manifest.clone(),
             generation: kubernetes.cluster.generation,
             finalizers: kubernetes.cluster.finalizers.clone(),

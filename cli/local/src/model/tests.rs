@@ -11,7 +11,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: dev }
 spec:
-  version: 0.1.0
+  version: 0.3.0
   nameServers: { replicas: 2 }
   brokers:
     groups: 1
@@ -124,7 +124,7 @@ impl Fixture {
             line.parse::<u64>().unwrap()
         };
         ObservedBroker {
-            version: "0.1.0".to_owned(),
+            version: "0.3.0".to_owned(),
             master: self.model.role_of(pod) == Some(BrokerRole::Master),
             store_id: Some(format!("store of {}", pod.name)),
             ready: true,

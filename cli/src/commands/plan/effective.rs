@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn controller_mode_fills_in_controllers_and_min_in_sync_replicas() {
         let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
-                    spec: { version: 0.1.0, brokers: { replication: { mode: Controller }, storage: { size: 1Gi } } }\n";
+                    spec: { version: 0.3.0, brokers: { replication: { mode: Controller }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();
         let shown = effective(&manifest);
         let read = manifest::load(&manifest::to_yaml(&shown)).unwrap();
@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn effective_manifest_is_equivalent_and_has_defaults() {
         let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
-                    spec: { version: 0.1.0, brokers: { replication: { mode: Sync }, storage: { size: 1Gi } } }\n";
+                    spec: { version: 0.3.0, brokers: { replication: { mode: Sync }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();
         let shown = effective(&manifest);
         let read = manifest::load(&manifest::to_yaml(&shown)).unwrap();

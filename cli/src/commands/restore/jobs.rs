@@ -42,16 +42,13 @@ impl Restore<'_> {
         self.groups.iter().find(|group| group.name == name)
     }
 
-    /// Returns the broker groups of the archive that do not run, or `None` if the brokers are too old to read those.
-    pub async fn removed_groups(&self) -> anyhow::Result<Option<Vec<String>>> {
+    /// Returns the broker groups of the archive that do not run.
+    pub async fn removed_groups(&self) -> anyhow::Result<Vec<String>> {
         let first = self.groups.first().context("no broker group is registered; see gantry status")?;
-        let progress = match self.run(first, Some(RestoreTask::Groups)).await {
-            Err(error) if error.downcast_ref().is_some_and(is_unknown_step) => return Ok(None),
-            job => job?.progress,
-        };
+        let progress = self.run(first, Some(RestoreTask::Groups)).await?.progress;
 
         ensure!(progress.state != RestoreState::Failed, "{}", progress.error);
-        Ok(Some(progress.archived_groups.into_iter().filter(|name| self.running(name).is_none()).collect()))
+        Ok(progress.archived_groups.into_iter().filter(|name| self.running(name).is_none()).collect())
     }
 
     /// Runs one job to its end.
@@ -140,10 +137,6 @@ impl Job {
             Err(error) => error,
         };
 
-        if is_unknown_step(&error) {
-            return Err(error)
-                .context(format!("the brokers of {} are too old for this; upgrade them", self.group.name));
-        }
         let is_temporary = response_code(&error).is_none_or(|code| {
             [ResponseCode::SERVICE_NOT_AVAILABLE, ResponseCode::SYSTEM_BUSY].contains(&code)
         });
@@ -164,9 +157,4 @@ impl Job {
 
 pub fn response_code(error: &AdminError) -> Option<ResponseCode> {
     if let AdminError::Server { source, .. } = error { source.response_code() } else { None }
-}
-
-/// Returns whether a broker has no tasks. Its response code is that of any invalid field.
-fn is_unknown_step(error: &AdminError) -> bool {
-    matches!(error, AdminError::Server { source, .. } if source.to_string().contains("step run is not"))
 }

@@ -1,7 +1,7 @@
 //! `gantry restore --stranded`: lists, sends or discards the stranded messages of all topics and broker groups.
 
 use admin::format::count;
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use protocol::bodies::topic_restore::{ALL_TOPICS, RestoreState, RestoreTask, StrandedAction, TopicRestore};
 use serde_json::json;
 
@@ -11,9 +11,7 @@ use crate::output::{self, Format};
 use crate::table::table;
 
 pub async fn run(restore: &Restore<'_>, arguments: &Stranded, format: Format) -> anyhow::Result<()> {
-    let removed = restore.removed_groups().await?.context(
-        "the brokers are too old for this; upgrade them, or run gantry restore topic NAME --stranded for each topic",
-    )?;
+    let removed = restore.removed_groups().await?;
     if arguments.list || arguments.discard {
         let jobs = list(restore, &removed).await?;
         print(&jobs, format)?;
@@ -40,7 +38,7 @@ pub async fn run(restore: &Restore<'_>, arguments: &Stranded, format: Format) ->
 
 /// Sends the messages of the request's topic, and returns a result for each broker group.
 pub async fn send(restore: &Restore<'_>, removed: &[String]) -> anyhow::Result<Vec<Job>> {
-    // For one topic, a master needs no task, and so may be of an earlier release.
+    // For one topic, a master needs no task.
     let own = |name| task(name, StrandedAction::Send).filter(|_| restore.request.topic == ALL_TOPICS);
     let mut jobs = Vec::from_iter(restore.groups.iter().map(|group| Job::new(group, own(&group.name))));
     restore.follow(&mut jobs).await?;

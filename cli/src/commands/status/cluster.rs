@@ -314,7 +314,7 @@ mod tests {
         let cluster = json!({
             "metadata": { "name": "mq", "namespace": "messaging", "generation": 3 },
             "status": {
-                "observedGeneration": 3, "version": "0.1.0", "targetVersion": "0.1.1",
+                "observedGeneration": 3, "version": "0.3.0", "targetVersion": "0.3.1",
                 "conditions": [{
                     "type": "Ready", "status": "False", "reason": "RollingOut", "message": "3 of 5 pods are up to date",
                     "lastTransitionTime": "2030-01-01T00:00:00Z",
@@ -349,7 +349,7 @@ mod tests {
         let cluster = ObservedCluster::read(&cluster).unwrap();
         let expected = "\
 mq in messaging: RollingOut: 3 of 5 pods are up to date
-version 0.1.0, upgrading to 0.1.1; 1 of 1 broker groups writable; 2 of 2 brokers in sync; 1 of 1 name servers ready
+version 0.3.0, upgrading to 0.3.1; 1 of 1 broker groups writable; 2 of 2 brokers in sync; 1 of 1 name servers ready
 durability Fast
 clients connect to mq-namesrv-0.messaging.svc:9876
 

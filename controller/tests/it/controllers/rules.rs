@@ -52,7 +52,7 @@ impl Scenario {
         let mut beat = Heartbeat {
             from: self.sender(member),
             log: LogEnd { epoch: 0, physical },
-            begin: Some(0),
+            begin: 0,
             ..Heartbeat::default()
         };
         edit(&mut beat);
@@ -317,18 +317,6 @@ fn a_restarted_member_is_not_elected_before_its_log_is_compared_with_a_second_on
 }
 
 #[test]
-fn a_restarted_member_of_an_older_release_does_not_overrule_longer_logs() {
-    let mut scenario = Scenario::after_a_crash(2);
-    scenario.ms += 1_000;
-    scenario.restart(&[(0, 100), (1, 100), (2, 40)]);
-    scenario.beat(2, 40, |beat| beat.begin = None);
-    scenario.outcome();
-    scenario.ms += 50;
-    scenario.outcome();
-    assert_eq!(scenario.state.groups["a"].master(), Some(0));
-}
-
-#[test]
 fn with_min_in_sync_of_one_a_restarted_member_is_elected_alone_after_ten_timeouts() {
     let mut scenario = Scenario::after_a_crash(1);
     scenario.restart(&[(0, 40)]);
@@ -351,11 +339,8 @@ fn a_member_outside_the_set_wins_when_the_set_lacks_what_it_has_seen_confirmed()
 
 #[test]
 fn among_members_in_sync_the_one_that_can_store_and_read_everything_wins() {
-    let defects: [fn(&mut Heartbeat); 3] = [
-        |beat| beat.begin = Some(50),
-        |beat| beat.damaged = true,
-        |beat| (beat.unfit, beat.full) = (true, true),
-    ];
+    let defects: [fn(&mut Heartbeat); 3] =
+        [|beat| beat.begin = 50, |beat| beat.damaged = true, |beat| (beat.unfit, beat.full) = (true, true)];
     for defect in defects {
         let mut scenario = Scenario::with_master(2);
         scenario.liveness.on_close(0);

@@ -23,7 +23,7 @@ pub enum RemedyError {
     NoOffsets { group: String, topic: String },
     #[error("consumers of group {group} still read topic {topic}; unsubscribe or stop them first")]
     StillRead { group: String, topic: String },
-    #[error("{0} runs Apache RocketMQ or an older Gantry, and cannot delete the offsets of one topic")]
+    #[error("{0} runs Apache RocketMQ, and cannot delete the offsets of one topic")]
     OldBroker(String),
 }
 
@@ -64,7 +64,7 @@ impl Groups {
         let Skip { group, position, .. } = skip;
         let Position { topic, queue_id, .. } = position;
         let offset = position.oldest();
-        // Only newer brokers check this themselves.
+        // Only Gantry brokers check this themselves.
         self.plan_skip(group, &position.queue(), offset).await?;
 
         let request = async |client| {

@@ -43,7 +43,7 @@ pub(super) struct Found {
 #[derive(Default)]
 pub(super) struct Report {
     pub state: MessageState,
-    /// Whether it comes from a Java broker or an older Gantry, which know only offsets.
+    /// Whether it comes from a Java broker, which knows only offsets.
     pub has_only_offsets: bool,
 }
 

@@ -134,7 +134,7 @@ impl Wanted<'_> {
     }
 }
 
-/// Returns the matches on a broker's disk, and the topics that have more in the archive. `None` for an older broker.
+/// Returns the matches on a broker's disk, and the topics that have more in the archive. `None` for a Java broker.
 async fn find_on_disk(
     client: &Client,
     broker_name: &str,

@@ -37,7 +37,7 @@ impl Obstacle {
         let what = match self {
             Obstacle::Backlog => "the archive has caught up".to_owned(),
             Obstacle::Standby => format!(
-                "a standby there has caught up and has archive.primary set to {to}; if it has an older release or does not exist yet, run: gantry handover"
+                "a standby there has caught up and has archive.primary set to {to}; if it does not exist yet, run: gantry handover"
             ),
             Obstacle::Group(name) => {
                 format!(

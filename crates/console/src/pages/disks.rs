@@ -131,8 +131,8 @@ fn note_text(note: &Note) -> Text {
             t!("Disk usage needs the Get permission on the cluster", "查看磁盘用量需要集群的读取权限")
         }
         Note::Unsupported => t!(
-            "Java brokers and older releases report neither growth nor bytes per topic",
-            "Java 版 Broker 和旧版本不提供增长量及各主题占用空间"
+            "Java brokers report neither growth nor bytes per topic",
+            "Java 版 Broker 不提供增长量及各主题占用空间"
         ),
         Note::Failed { error } => Text::verbatim(error),
         Note::JustStarted => t!(

@@ -147,7 +147,6 @@ fn warnings(found: &[Notice]) -> Markup {
     let mut brokers: BTreeMap<Text, Vec<&str>> = BTreeMap::new();
     for Notice { group, cause } in found {
         match cause {
-            // The reason also identifies the untyped warning of an older broker.
             NoticeCause::Reported(warning) if warning.reason() == "DeadLetters" => {
                 dead_letters.insert(Text::describe_warning(warning));
             }

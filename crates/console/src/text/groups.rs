@@ -58,7 +58,7 @@ impl Translate for RemedyError {
                 format!("消费者组 {group} 仍在消费主题 {topic}；请先取消订阅或停止消费者")
             }
             RemedyError::OldBroker(broker) => {
-                format!("{broker} 运行的是 Apache RocketMQ 或旧版 Gantry，无法删除单个主题的消费位点")
+                format!("{broker} 运行的是 Apache RocketMQ，无法删除单个主题的消费位点")
             }
         }
     }

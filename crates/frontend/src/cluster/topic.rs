@@ -43,7 +43,7 @@ impl Topic {
     /// Returns the topic with this route. `old` has the previous one.
     pub(super) fn of_route(route: &TopicRouteData, config: TopicConfig, old: Option<&Topic>) -> Topic {
         let state = LayoutState::read(&config.attributes).ok().flatten();
-        // A name server of an earlier release omits a list that the brokers still have.
+        // Apache's name server omits a list that the brokers still have.
         let known = || old?.list.clone().filter(|list| list.revision.is_some() && state.is_some());
         let list = FixedList::of_route(route, state.as_ref()).or_else(known);
 

@@ -316,7 +316,7 @@ mod tests {
     fn document_with(path: &[&str], value: Value) -> Value {
         let mut document = json!({
             "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
-            "spec": { "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" } } },
+            "spec": { "version": "0.3.0", "brokers": { "storage": { "size": "1Gi" } } },
         });
         let mut place = &mut document;
         for name in path {
@@ -388,7 +388,7 @@ mod tests {
 
     #[test]
     fn schema_defaults_are_valid_and_match_the_types() {
-        let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "1Gi" } } });
+        let spec = json!({ "version": "0.3.0", "brokers": { "storage": { "size": "1Gi" } } });
         let mut filled = spec.clone();
         crate::defaults::fill(crd::spec_schema(), &mut filled);
         assert_eq!(check_spec(filled.clone()), Problems::default());

@@ -183,7 +183,7 @@ mod tests {
         for (fields, rejected_path) in cases {
             let text = format!(
                 "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
-                 spec: {{ version: 0.1.0, brokers: {{ storage: {{ size: 4Gi }} }}, {fields} }}\n"
+                 spec: {{ version: 0.3.0, brokers: {{ storage: {{ size: 4Gi }} }}, {fields} }}\n"
             );
             let problems = crate::load(&text).err().unwrap_or_default();
             let paths: Vec<&str> = problems.0.iter().map(|problem| problem.path.as_str()).collect();

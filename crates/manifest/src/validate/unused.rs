@@ -6,7 +6,6 @@ use crate::cluster::{
     Console, Flush, Frontend, LoadBalancer, NodePort, RemotingService, ScaleIn, ServiceType,
 };
 use crate::problem::Problem;
-use crate::versions::NewSettings;
 
 /// Returns a warning with the reason for each such setting.
 pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
@@ -52,15 +51,6 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         !spec.proxy.enabled && spec.proxy.remoting.is_some(),
         "spec.proxy.remoting",
         "spec.proxy.enabled is false",
-    );
-    warn_if(
-        spec.proxy.remoting.is_some()
-            && spec
-                .version
-                .as_deref()
-                .is_some_and(|version| NewSettings::of(version) == NewSettings::Unknown),
-        "spec.proxy.remoting",
-        "the proxies of spec.version have no remoting port",
     );
     let is_off = "spec.proxy.remoting.enabled is false";
     warn_if(!remoting.enabled && remoting.advertised.is_some(), "spec.proxy.remoting.advertised", is_off);
@@ -166,7 +156,7 @@ mod tests {
             (listener("LoadBalancer", "nodePort"), "spec.listeners[0].nodePort"),
         ];
         for (mut fields, expected) in cases {
-            fields["version"] = json!("0.1.0");
+            fields["version"] = json!("0.3.0");
             if fields["brokers"].is_null() {
                 fields["brokers"] = json!({});
             }

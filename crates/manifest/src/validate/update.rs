@@ -10,13 +10,15 @@ use crate::members::used_features;
 use crate::problem::{Problem, Problems};
 use crate::units::parse_quantity;
 use crate::validate::Validated;
-use crate::versions::{ALLOWED_JUMPS, can_jump, rollback_problem};
+use crate::versions::{ALLOWED_JUMPS, can_jump, is_too_old, request_problem, rollback_problem, runs_too_old};
 
 /// Checks that a cluster that runs as `before`, with matching volumes, may be updated to `after`.
 ///
 /// # Errors
 /// Every field whose change is rejected, with the previous value to restore.
 pub fn check_change(before: &Validated, after: &Validated) -> Result<(), Problems> {
+    check_supported(before, after)?;
+
     let rules = rules().into_iter().chain(volume_rules());
     check_specs(&spec(before), &spec(after), rules)?;
     check_rollback(before, after)
@@ -95,6 +97,16 @@ fn rejected_change(message: &str, path: &str, old: Option<&Value>, new: Option<&
         Some(new) => Problem::with_value(path, new, was),
         None => Problem::plain(path, was),
     }
+}
+
+/// Rejects a change from or to a version that the operator does not run.
+fn check_supported(before: &Validated, after: &Validated) -> Result<(), Problems> {
+    let running = before.cluster().spec.version.as_deref().filter(|version| is_too_old(version));
+    let problem = running
+        .map(|version| Problem::plain("spec.version", runs_too_old(version)))
+        .or_else(|| request_problem(after.cluster().spec.version.as_deref()?));
+
+    problem.map_or(Ok(()), |problem| Err(Problems(vec![problem])))
 }
 
 /// Rejects a rollback to a version that lacks a feature which either manifest asks for. Brokers must have stopped using a
@@ -198,12 +210,12 @@ mod tests {
                      back to {\"size\":\"2Gi\"}",
                 ],
             ),
-            (json!({ "version": "0.1.0" }), json!({ "version": "0.2.1" }), vec![]),
+            (json!({ "version": "0.3.0" }), json!({ "version": "0.4.1" }), vec![]),
             (
-                json!({ "version": "0.1.0" }),
                 json!({ "version": "0.3.0" }),
+                json!({ "version": "0.5.0" }),
                 vec![
-                    "spec.version: \"0.3.0\": cannot follow 0.1.0: one minor version up or down at a time, and 1.0 \
+                    "spec.version: \"0.5.0\": cannot follow 0.3.0: one minor version up or down at a time, and 1.0 \
                      follows the last 0.x; set it to one that is near",
                 ],
             ),

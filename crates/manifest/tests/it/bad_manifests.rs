@@ -21,19 +21,19 @@ fn raw(text: &str) -> String {
 }
 
 fn named(metadata: &str) -> String {
-    with(metadata, "version: 0.1.0, brokers: { storage: { size: 10Gi } }")
+    with(metadata, "version: 0.3.0, brokers: { storage: { size: 10Gi } }")
 }
 
 fn spec(fields: &str) -> String {
-    with("name: dev", &format!("version: 0.1.0, brokers: {{ storage: {{ size: 10Gi }} }}, {fields}"))
+    with("name: dev", &format!("version: 0.3.0, brokers: {{ storage: {{ size: 10Gi }} }}, {fields}"))
 }
 
 fn brokers(fields: &str) -> String {
-    with("name: dev", &format!("version: 0.1.0, brokers: {{ storage: {{ size: 10Gi }}, {fields} }}"))
+    with("name: dev", &format!("version: 0.3.0, brokers: {{ storage: {{ size: 10Gi }}, {fields} }}"))
 }
 
 fn storage(fields: &str) -> String {
-    with("name: dev", &format!("version: 0.1.0, brokers: {{ storage: {{ {fields} }} }}"))
+    with("name: dev", &format!("version: 0.3.0, brokers: {{ storage: {{ {fields} }} }}"))
 }
 
 fn outside(host: &str) -> String {
@@ -680,7 +680,7 @@ fn reserved_or_invalid_replication_keys_are_rejected() {
 fn invalid_storage_settings_are_rejected() {
     check(&[
         (
-            with("name: dev", "version: 0.1.0, brokers: {}"),
+            with("name: dev", "version: 0.3.0, brokers: {}"),
             &["spec.brokers.storage: required, for example { size: 10Gi }"],
         ),
         (
@@ -800,7 +800,7 @@ spec:
 #[test]
 fn sync_flush_with_empty_dir_is_rejected() {
     check(&[(
-        with("name: dev", "version: 0.1.0, brokers: { storage: { type: EmptyDir }, flush: { mode: Sync } }"),
+        with("name: dev", "version: 0.3.0, brokers: { storage: { type: EmptyDir }, flush: { mode: Sync } }"),
         &[
             r#"spec.brokers.flush.mode: "Sync": needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: data that is lost with the pod need not be flushed"#,
         ],
@@ -809,7 +809,7 @@ fn sync_flush_with_empty_dir_is_rejected() {
 
 #[test]
 fn version_must_be_semantic() {
-    for version in ["0.1.0", "1.2.3-rc.1", "1.2.3+build.5", "1.0.0-0.a-b"] {
+    for version in ["0.3.0", "1.2.3-rc.1", "1.2.3+build.5", "1.0.0-0.a-b"] {
         let text = with("name: dev", &format!("version: {version}, brokers: {{ storage: {{ size: 1Gi }} }}"));
         assert_eq!(problems(&text), [""; 0], "{version}");
     }
@@ -886,7 +886,7 @@ fn values_that_kubernetes_would_reject_are_rejected_early() {
         (
             spec("image: { pullSecrets: [{ name: my secret }], overrides: { broker: \"a b\" } }"),
             &[
-                r#"spec.image.overrides.broker: "a b": must be an image's reference, such as registry.example.com/mq/gantry-broker:0.1.0"#,
+                r#"spec.image.overrides.broker: "a b": must be an image's reference, such as registry.example.com/mq/gantry-broker:0.3.0"#,
                 r#"spec.image.pullSecrets[0].name: "my secret": must be lower-case letters, digits, dashes and dots, with a letter or digit at both ends"#,
             ],
         ),

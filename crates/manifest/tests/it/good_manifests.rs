@@ -13,7 +13,7 @@ const SMALLEST: &str = "
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: dev }
-spec: { version: 0.1.0, brokers: { storage: { size: 10Gi } } }
+spec: { version: 0.3.0, brokers: { storage: { size: 10Gi } } }
 ";
 
 const EVERYTHING: &str = "
@@ -28,7 +28,7 @@ metadata:
   annotations: { owner: \"team a\" }
 spec:
   clusterName: DefaultCluster
-  version: 0.1.0
+  version: 0.3.0
   nameServers: { replicas: 1 }
   brokers:
     groups: 2
@@ -73,7 +73,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
             name: "dev".to_owned(),
             namespace: None,
             cluster_name: "dev".to_owned(),
-            version: "0.1.0".to_owned(),
+            version: "0.3.0".to_owned(),
             name_servers: EffectiveNameServers { replicas: 3, config: BTreeMap::new() },
             brokers: EffectiveBrokers {
                 group_indexes: vec![0, 1],
@@ -111,7 +111,7 @@ fn every_supported_field_reaches_the_effective_manifest() {
             name: "orders".to_owned(),
             namespace: Some("messaging".to_owned()),
             cluster_name: "DefaultCluster".to_owned(),
-            version: "0.1.0".to_owned(),
+            version: "0.3.0".to_owned(),
             name_servers: EffectiveNameServers { replicas: 1, config: BTreeMap::new() },
             brokers: EffectiveBrokers {
                 group_indexes: vec![0, 1],
@@ -230,7 +230,7 @@ fn null_field_counts_as_unset() {
 #[test]
 fn json_is_read_like_yaml() {
     let text = r#"{"apiVersion":"gantry.rs/v1alpha1","kind":"RocketMQCluster","metadata":{"name":"dev"},
-        "spec":{"version":"0.1.0","brokers":{"storage":{"size":"10Gi"}}}}"#;
+        "spec":{"version":"0.3.0","brokers":{"storage":{"size":"10Gi"}}}}"#;
     assert_eq!(effective(text), effective(SMALLEST));
 }
 
@@ -256,7 +256,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: orders, namespace: messaging }
 spec:
-  version: 0.1.0
+  version: 0.3.0
   paused: true
   image: { prefix: registry.example.com/, pullPolicy: Always }
   deletion: { policy: Delete }
@@ -421,7 +421,7 @@ fn numbers_need_no_quotes_and_both_spellings_of_a_unit_are_read() {
     let spelt = |fields: &str| {
         let text = format!(
             "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
-             spec: {{ version: 0.1.0, brokers: {{ {fields} }} }}\n"
+             spec: {{ version: 0.3.0, brokers: {{ {fields} }} }}\n"
         );
         load(&text).unwrap()
     };

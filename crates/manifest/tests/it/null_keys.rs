@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 fn problems(brokers: &str, rest: &str) -> String {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev, creationTimestamp: null }}\n\
-         spec:\n  version: 0.1.0\n  brokers:\n    storage: {{ size: 1Gi }}\n    {brokers}\n{rest}"
+         spec:\n  version: 0.3.0\n  brokers:\n    storage: {{ size: 1Gi }}\n    {brokers}\n{rest}"
     );
     load_all(&text).err().map(|problems| problems.to_string()).unwrap_or_default()
 }
@@ -111,7 +111,7 @@ fn keys_that_kubectl_apply_dropped_are_found_in_its_annotation() {
         let applied = json!({ "metadata": { "name": "a" }, "spec": applied }).to_string();
         json!({ "metadata": { "name": "a", "annotations": { LAST_APPLIED: applied } }, "spec": spec })
     };
-    let cluster = |flush: Value| json!({ "version": "0.1.0", "brokers": { "flush": flush } });
+    let cluster = |flush: Value| json!({ "version": "0.3.0", "brokers": { "flush": flush } });
     let dropped = |flush| dropped_keys(&stored(cluster(json!({})), cluster(flush))).to_string();
     assert_eq!(
         dropped(json!({ "Sync": null })).split_once(" (").map(|(_, remedy)| remedy),

@@ -3,7 +3,7 @@
 use manifest::documents::{self, plain_acl};
 
 const CLUSTER: &str = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata:\n  name: dev\n  \
-                       annotations: { note: 'a\u{a0}b' } # c\u{3000}d\nspec:\n  version: 0.1.0\n  brokers:\n    \
+                       annotations: { note: 'a\u{a0}b' } # c\u{3000}d\nspec:\n  version: 0.3.0\n  brokers:\n    \
                        groups: 1\n    storage: { size: 1Gi }\n";
 
 fn error(from: &str, to: &str) -> String {

@@ -44,7 +44,7 @@ pub(crate) async fn unmoved(
     moved.keys().for_each(|key| _ = own.entry(key.clone()).or_default());
     own.retain(|key, losses| losses.messages() != moved.get(key).copied().unwrap_or_default().messages());
 
-    if own.is_empty() || !replica::can_store_losses(&successor).await? {
+    if own.is_empty() {
         return Ok(None);
     }
     Ok(Some(Unmoved { successor, losses: Vec::from_iter(own) }))

@@ -201,16 +201,7 @@ impl Masters {
                 create: if write.creates { self.template(&change.topic).await? } else { None },
             };
 
-            let master = &self.0[&write.group];
-            match queue_layouts::set(master, &request).await {
-                Err(error)
-                    if error.response_code() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED)
-                        && !is_seal =>
-                {
-                    set_on_old_master(master, request).await?
-                }
-                result => result.map_err(QueryError::from)?,
-            }
+            queue_layouts::set(&self.0[&write.group], &request).await.map_err(QueryError::from)?;
         }
         Ok(())
     }
@@ -230,16 +221,6 @@ impl Masters {
         }
         Ok(None)
     }
-}
-
-/// Stores the attributes as a copying tool would. A release without queue lists keeps and registers them.
-async fn set_on_old_master(master: &Client, request: SetQueueLayout) -> Result<(), ChangeError> {
-    let mut config = topic(master, &request.topic).await?.or(request.create).ok_or(ChangeError::Changing)?;
-    let removed = request.expected.keys().filter(|key| !request.state.contains_key(*key));
-    config.attributes.extend(removed.map(|key| (format!("-{key}"), String::new())));
-    config.attributes.extend(request.state);
-
-    Ok(broker::create_topics(master, vec![config], broker::TIMEOUT).await.map_err(QueryError::from)?)
 }
 
 async fn topic(master: &Client, name: &str) -> Result<Option<TopicConfig>, QueryError> {

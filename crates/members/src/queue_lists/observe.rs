@@ -1,16 +1,14 @@
 //! Queries the masters for their ordered and placed topics, and the name servers for the lists that they serve.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{Client, Connections, queue_layouts, replica};
+use client::{Client, Connections, queue_layouts};
 use futures::future::join_all;
 use layout::{LayoutState, declared};
 use planner::observed::Observation;
 use planner::queue_lists::{MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
 use protocol::bodies::queue_layout::TopicNames;
 use protocol::bodies::topic_config::{TopicConfig, perm};
-use protocol::names;
 use tokio::time::timeout;
 use tracing::debug;
 
@@ -20,11 +18,11 @@ use crate::{Group, Groups};
 /// The timeout of each round of queries. It is that of a status query, so that a lost node delays no reconcile further.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A master or name server that has responded.
-struct Server<T> {
+/// A name server that has responded.
+struct NameServer {
     client: Client,
-    /// `None` if its release has no queue lists.
-    response: Option<T>,
+    /// Apache's name server has no queue lists.
+    has_lists: bool,
 }
 
 /// Returns the topics of a cluster, without the readers of their moves.
@@ -33,9 +31,6 @@ pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> Observ
     let name_servers =
         join_all(groups.name_servers.iter().map(|address| first_of_name_server(connections, address)));
     let (masters, name_servers) = futures::join!(masters, name_servers);
-
-    let has_new_name_server = name_servers.iter().flatten().any(|server| server.response.is_some());
-    let masters = join_all(masters.into_iter().map(|master| read_if_old(master, has_new_name_server))).await;
 
     let mut names = TopicNames::default();
     for (_, master) in masters.iter().flatten() {
@@ -56,56 +51,39 @@ pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> Observ
     }
 }
 
-async fn first_of_master(connections: &Connections, group: &Group) -> Option<Server<MasterTopics>> {
+async fn first_of_master(connections: &Connections, group: &Group) -> Option<(Client, MasterTopics)> {
     let master = group.master.as_ref().filter(|_| !group.follows_archive)?;
     let query = async {
         let client = open(connections, master).await?;
-        let response = ordered_topics(&client, &TopicNames::default()).await?;
-        Ok(Server { client, response })
+        let topics = ordered_topics(&client, &TopicNames::default()).await?;
+        Ok((client, topics))
     };
     within("read ordered topics", query).await
 }
 
-async fn first_of_name_server(connections: &Connections, address: &str) -> Option<Server<()>> {
+async fn first_of_name_server(connections: &Connections, address: &str) -> Option<NameServer> {
     let query = async {
         let client = connections.to(address).await?;
-        let response = queue_layouts::served(&client, &TopicNames::default()).await?.map(drop);
-        Ok(Server { client, response })
+        let has_lists = queue_layouts::served(&client, &TopicNames::default()).await?.is_some();
+        Ok(NameServer { client, has_lists })
     };
     within("read queue lists", query).await
-}
-
-/// Masters of a release without queue lists store and register a list all the same. Once name servers serve it, their keys
-/// stay in place while they are upgraded.
-async fn read_if_old(
-    master: Option<Server<MasterTopics>>,
-    has_new_name_server: bool,
-) -> Option<(Client, MasterTopics)> {
-    let Server { client, response } = master?;
-    let topics = match response {
-        Some(topics) => topics,
-        None if has_new_name_server => {
-            all_topics(&client).await.inspect_err(|error| debug!("read all topics: {error}")).ok()?
-        }
-        None => MasterTopics::default(),
-    };
-    Some((client, topics))
 }
 
 /// Returns a master's copies of `names`. It may have a topic that is ordered only on other masters.
 async fn complete(master: Option<(Client, MasterTopics)>, names: &TopicNames) -> Option<MasterTopics> {
     let (client, mut master) = master?;
-    if master.can_move_keys && names.topics.iter().any(|name| !master.topics.contains_key(name)) {
-        master = within("read ordered topics", ordered_topics(&client, names)).await??;
+    if names.topics.iter().any(|name| !master.topics.contains_key(name)) {
+        master = within("read ordered topics", ordered_topics(&client, names)).await?;
     }
 
     master.topics.retain(|name, _| names.topics.contains(name));
     Some(master)
 }
 
-async fn served(server: Option<Server<()>>, names: &TopicNames) -> Option<NameServerLists> {
-    let Server { client, response } = server?;
-    if response.is_none() {
+async fn served(server: Option<NameServer>, names: &TopicNames) -> Option<NameServerLists> {
+    let NameServer { client, has_lists } = server?;
+    if !has_lists {
         return Some(NameServerLists::Unsupported);
     }
 
@@ -114,19 +92,12 @@ async fn served(server: Option<Server<()>>, names: &TopicNames) -> Option<NameSe
     Some(NameServerLists::Served { revisions: served.revisions, overridden: served.overridden })
 }
 
-async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<Option<MasterTopics>, QueryError> {
-    Ok(queue_layouts::ordered_topics(client, also).await?.map(|response| MasterTopics {
+async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<MasterTopics, QueryError> {
+    let response = queue_layouts::ordered_topics(client, also).await?;
+    Ok(MasterTopics {
         topics: response.topics.iter().map(convert).collect(),
         consumed_orderly: response.consumed_orderly,
-        can_move_keys: true,
-    }))
-}
-
-async fn all_topics(client: &Client) -> Result<MasterTopics, QueryError> {
-    let table = replica::topics(client).await?.topic_config_table;
-    let topics =
-        table.values().filter(|topic| !names::is_group_topic(&topic.topic_name)).map(convert).collect();
-    Ok(MasterTopics { topics, consumed_orderly: BTreeSet::new(), can_move_keys: false })
+    })
 }
 
 fn convert(config: &TopicConfig) -> (String, TopicCopy) {

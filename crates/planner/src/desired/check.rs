@@ -2,27 +2,30 @@
 
 use manifest::cluster::StorageType;
 use manifest::features;
-use manifest::versions::{ALLOWED_JUMPS, can_jump, has_queue_lists, rollback_problem};
+use manifest::versions::{ALLOWED_JUMPS, can_jump, request_problem, rollback_problem, runs_too_old};
 
 use crate::desired::Desired;
 use crate::desired::topology::VolumeTemplate;
-use crate::labels::{ADOPT, CLUSTER_UID, VERSION, version_label};
+use crate::labels::{ADOPT, CLUSTER_UID};
 use crate::names::format_groups;
 use crate::object::Kind;
 use crate::observed::ObservedPvc;
 use crate::observed::members::{ObservedGroup, ObservedMembers, child};
+use crate::old_version;
 use crate::plan::groups::Records;
 use crate::plan::volumes::{self, for_controller_storage};
-use crate::plan::{archived_groups, key_moves, mqtt_home};
-use crate::queue_lists::SilentGroup;
+use crate::plan::{archived_groups, mqtt_home};
 use crate::step::Waiting;
 
 /// Returns the reasons why the manifest cannot be applied to this cluster. If there are any, the running cluster is
 /// left unchanged.
 pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
+    if let Some(problem) = request_problem(&desired.effective.version) {
+        return vec![Waiting::blocked("UnsupportedVersionJump", problem.to_string())];
+    }
+
     let mut problems = Vec::from_iter(version_jump(desired));
     problems.extend(rollback_without_feature(desired, members));
-    problems.extend(rollback_that_moves_keys(desired, members));
     let invalid = desired.validated.problems_on_kubernetes().iter();
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
     // The manifest may name broker groups that only the archive has so far.
@@ -36,6 +39,14 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
     problems.extend(broker_storage_conflict(desired, members));
     problems.extend(controller_storage_conflict(desired, members));
     problems
+}
+
+/// Rejects every manifest for a cluster that runs an unsupported version. `gantry up` starts its own servers, whatever the
+/// labels in its stored state say.
+pub(crate) fn runs_old_version(desired: &Desired) -> Option<Waiting> {
+    let observed = desired.observed;
+    let version = old_version::find(&observed.cluster, &observed.pods).filter(|_| !observed.is_local)?;
+    Some(Waiting::blocked("UnsupportedVersionJump", runs_too_old(&version)))
 }
 
 /// Reports listed indexes that were not in use at the restored time. The manifest is not rejected for them, because
@@ -66,9 +77,6 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
     let mut used = manifest::used_features(desired.spec());
     for (_, broker) in members.groups.keys().flat_map(|index| desired.responses_of(*index)) {
         used.extend(broker.features.iter().filter_map(|name| features::find(name)));
-        // Builds without the list report these two by themselves.
-        used.extend(broker.archive.is_some().then_some(features::ARCHIVE));
-        used.extend(broker.has_mqtt_journal.then_some(features::MQTT_STATE));
     }
 
     let problem = rollback_problem(from, to, used)?;
@@ -76,37 +84,6 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
         "UnsupportedVersionJump",
         format!("spec.version: \"{to}\" cannot follow {from}: {problem}"),
     ))
-}
-
-/// Rejects a rollback that would reorder messages. One that has begun continues, because its restarts hide topics.
-fn rollback_that_moves_keys(desired: &Desired, members: &ObservedMembers) -> Option<Waiting> {
-    let from = desired.observed.cluster.status.version.as_ref()?;
-    let to = &desired.effective.version;
-    let label = version_label(to);
-    let has_begun = members.pods().any(|pod| pod.labels.get(VERSION) == Some(&label));
-    if !has_queue_lists(from) || has_queue_lists(to) || has_begun {
-        return None;
-    }
-
-    let input = key_moves::input(desired);
-    // Brokers that do not run may be the reason for the rollback, so the status stands in for their response.
-    let mut brokers = members.groups.values().flat_map(|group| group.workload.pods.values());
-    if input.sees_no_master() && brokers.any(|pod| pod.ready) {
-        let text = format!(
-            "spec.version: \"{to}\" cannot follow {from} yet: no master reports its ordered topics, whose messages \
-             the rollback could reorder; check that the operator can reach the brokers"
-        );
-        return Some(Waiting::blocked("UnsupportedVersionJump", text));
-    }
-
-    let mut others = key_moves::topics_that_depend_on_list(desired, &input, SilentGroup::HasQueues);
-    let topic = others.pop_first()?;
-    let others = if others.is_empty() { String::new() } else { format!(" and of {} more", others.len()) };
-    let text = format!(
-        "spec.version: \"{to}\" cannot follow {from}: it has no fixed queue lists, and would reorder messages of topic \
-         {topic}{others}; keep {from}, run gantry topic spread {topic} --rebuild, and roll back when the keys have moved"
-    );
-    Some(Waiting::blocked("UnsupportedVersionJump", text))
 }
 
 fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {

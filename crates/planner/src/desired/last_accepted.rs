@@ -72,7 +72,7 @@ mod tests {
             ..ObservedCluster::default()
         };
         let given =
-            json!({ "version": "0.1.0", "brokers": { "groups": 2, "podTemplate": { "x": [1, null] } } });
+            json!({ "version": "0.3.0", "brokers": { "groups": 2, "podTemplate": { "x": [1, null] } } });
         let stored = object(&cluster, &given);
         assert_eq!(spec(&stored.json), Some(given.clone()));
         assert_eq!(spec(&json!({ "data": { KEY: "{" } })), None);

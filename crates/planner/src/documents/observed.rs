@@ -82,7 +82,7 @@ impl QuotaSupport {
             QuotaSupport::AccessControlOff => {
                 "its access control is off; set spec.acl.enabled of the cluster"
             }
-            QuotaSupport::Unsupported => "its version does not support them; upgrade the cluster",
+            QuotaSupport::Unsupported => "it does not support them; use Gantry brokers",
         };
         Some(format!("quotas have no effect on {broker}: {why}"))
     }

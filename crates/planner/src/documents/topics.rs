@@ -137,8 +137,8 @@ fn request_list(comparison: &mut Comparison<'_>) {
         }
     }
 
-    let why = "its write queues change when it has a fixed queue list, usually within a minute; otherwise upgrade the cluster, \
-               or delete the topic's order configuration on the name servers";
+    let why = "its write queues change when it has a fixed queue list, usually within a minute; otherwise \
+               delete the topic's order configuration on the name servers";
     comparison.outcome.set_reason(Reason::Blocked, why.to_owned());
 }
 

@@ -67,7 +67,7 @@ mod tests {
                 if is_external { ("NodePort", "LoadBalancer") } else { ("PodIP", "ClusterIP") };
             let frontend = json!({ "enabled": true, "service": { "type": service } });
             let spec = json!({
-                "version": "0.1.0", "brokers": {}, "proxy": frontend, "gateway": frontend,
+                "version": "0.3.0", "brokers": {}, "proxy": frontend, "gateway": frontend,
                 "console": { "enabled": true, "hosts": Vec::from_iter(is_external.then_some("mq.example.com")) },
                 "listeners": [{ "name": INTERNAL, "type": listener, "port": 10911, "tls": { "mode": tls } }],
                 "acl": { "enabled": true, "enforcement": enforcement },

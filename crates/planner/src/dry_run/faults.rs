@@ -26,7 +26,7 @@ fn run(seed: u64) {
     };
     let read = |spec: &Value| manifest::read(&json!({ "metadata": { "name": "mq" }, "spec": spec })).unwrap();
     let brokers = json!({ "groups": 1 + seed % 2, "storage": { "size": "1Gi" } });
-    let mut spec = json!({ "version": "0.1.0", "nameServers": { "replicas": 1 }, "brokers": brokers });
+    let mut spec = json!({ "version": "0.3.0", "nameServers": { "replicas": 1 }, "brokers": brokers });
     let now: Timestamp = "2030-01-01T00:00:00Z".parse().unwrap();
     let observed = settled(&read(&spec), &OperatorSettings::default(), now);
     spec["brokers"]["replication"]["mode"] = json!("Controller");
@@ -39,7 +39,7 @@ fn run(seed: u64) {
                 1 => spec["controllers"]["replicas"] = json!(1 + 2 * below(3)),
                 2 => spec["stopped"] = json!(spec["stopped"] != true),
                 3 => spec["brokers"]["groups"] = json!(1 + below(2)),
-                _ => spec["version"] = json!(format!("0.1.{}", below(9))),
+                _ => spec["version"] = json!(format!("0.3.{}", below(9))),
             }
             manifest = read(&spec);
         }

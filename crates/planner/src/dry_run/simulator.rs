@@ -10,7 +10,7 @@ use manifest::{Validated, resolve};
 
 use super::controllers::Controllers;
 use super::start_timed_out;
-use crate::access::Record;
+use crate::access::{Record, is_server};
 use crate::desired::topology::READ_WRITE;
 use crate::in_memory::{Addresses, Kubernetes, MemberCall, StepResult};
 use crate::labels::{CONTROLLER_MODE, GROUP, STORE_ID};
@@ -176,7 +176,7 @@ impl Simulator {
     fn update_volumes(&mut self) {
         let secret = self.kubernetes.objects.get(&ObjectRef::new(Kind::Secret, self.names.access_secret()));
         let Some(record) = secret.and_then(|secret| Record::read(&secret.json)) else { return };
-        let pods = self.kubernetes.pods.values().filter(|pod| pod.mounts_access);
+        let pods = self.kubernetes.pods.values().filter(|pod| is_server(pod));
         self.external.mounted =
             pods.map(|pod| (pod.name.clone(), Observation::Known(record.revision))).collect();
     }

@@ -1,7 +1,5 @@
 //! Determines each group's master and epoch from the controllers' leader or, if there is no leader, from the brokers.
 
-use protocol::reasons::legacy;
-
 use crate::desired::Desired;
 use crate::labels::{CONTROLLER_MODE, GROUP};
 use crate::names::ordinal_of;
@@ -114,11 +112,9 @@ impl<'a> Desired<'a> {
         let known = self.election(group).map(|election| election.epoch).filter(|epoch| *epoch > 0)?;
 
         // The controllers reject the registration of such a broker, so after a restart it has no role with an epoch.
-        let is_rejected = |response: &ObservedBroker| match response.promised_epoch {
-            // A broker that follows an archive has the epochs of another site, and does not register.
-            Some(promised) => promised > known && !response.follows(),
-            None => legacy::is_ahead_of_controllers(&response.reason),
-        };
+        // A broker that follows an archive has the epochs of another site, and does not register.
+        let is_rejected =
+            |response: &ObservedBroker| response.promised_epoch > Some(known) && !response.follows();
         let is_ahead = |response: &ObservedBroker| response.epoch > known || is_rejected(response);
         self.responses_of(group).any(|(_, response)| is_ahead(response)).then_some(known)
     }

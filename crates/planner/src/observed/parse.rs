@@ -8,7 +8,6 @@ use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::access::VOLUME;
 use crate::labels::{CLUSTER, MANAGED_BY};
 use crate::names::DATA;
 use crate::observed::{
@@ -96,7 +95,6 @@ impl ObservedPod {
             labels: metadata.labels.clone().unwrap_or_default(),
             annotations: metadata.annotations.clone().unwrap_or_default(),
             image: spec.and_then(|spec| spec.containers.first()?.image.clone()).unwrap_or_default(),
-            mounts_access: volumes.clone().any(|volume| volume.name == VOLUME),
             config_maps: volumes
                 .filter_map(|volume| volume.config_map.as_ref().map(|config| config.name.clone()))
                 .collect(),
@@ -122,7 +120,6 @@ impl ObservedPod {
             labels: string_map(&template["metadata"]["labels"]),
             annotations: string_map(&template["metadata"]["annotations"]),
             image: template["spec"]["containers"][0]["image"].as_str().unwrap_or_default().to_owned(),
-            mounts_access: volumes.clone().any(|volume| volume["name"] == VOLUME),
             config_maps: volumes
                 .filter_map(|volume| volume["configMap"]["name"].as_str().map(str::to_owned))
                 .collect(),

@@ -101,7 +101,6 @@ fn contents(
     let tls = desired.spec().tls.as_ref();
     let server_origin = tls.and_then(|tls| issuers::server_origin(desired, topology, tls, decision));
     let settled = delivery::is_settled(desired, before);
-    let all_mount = delivery::without_mount(desired).is_none();
     let wanted = modes::wanted(desired.spec());
     let needs_members = wanted.internal.max(before.modes.internal) != TlsMode::Disabled;
     let member_origin = needs_members.then(|| issuers::member_origin(desired, decision)).flatten();
@@ -109,13 +108,13 @@ fn contents(
     let prerequisites = Prerequisites {
         settled: settled && before.member.is_some(),
         certificate: server_origin.is_some(),
-        users: next.super_user.is_some() && all_mount,
+        users: next.super_user.is_some(),
     };
     next.modes = match desired.access {
         // A new cluster, or one whose Secret was deleted, starts with the final modes even if prerequisites are
         // missing, so that it is never temporarily unprotected.
-        None if all_mount => wanted,
-        _ => modes::decide(&before.modes, &wanted, prerequisites),
+        None => wanted,
+        Some(_) => modes::decide(&before.modes, &wanted, prerequisites),
     };
 
     let chains = [
@@ -176,9 +175,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
     };
 
     decision.refreshes.extend(behind.iter().filter_map(|pod| delivery::touch(desired, record, pod)));
-    if desired.now.as_second() - record.revision > delivery::DELIVERY_TIMEOUT_S
-        && delivery::without_mount(desired).is_none()
-    {
+    if desired.now.as_second() - record.revision > delivery::DELIVERY_TIMEOUT_S {
         let message = format!(
             "{} has not loaded Secret {} for more than {}s; check its log and its events",
             first.name,
@@ -195,10 +192,7 @@ fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<W
     let in_progress = record.switching || rotates || record.modes != modes::wanted(desired.spec());
     (in_progress && decision.waiting.is_empty()).then(|| {
         let name = desired.names.access_secret();
-        let message = match delivery::without_mount(desired) {
-            Some(pod) => format!("{} has to restart before it gets Secret {name}", pod.name),
-            None => format!("servers load TLS and access control from Secret {name}, step by step"),
-        };
+        let message = format!("servers load TLS and access control from Secret {name}, step by step");
         Waiting::pending("Securing", message)
     })
 }

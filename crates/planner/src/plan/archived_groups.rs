@@ -48,7 +48,7 @@ impl ArchivedGroups {
             next.missing = report.membership.members.iter().filter(is_missing).cloned().collect();
             next.uncertain = report.membership.uncertain.iter().filter(is_restored).cloned().collect();
         } else {
-            // Brokers of earlier releases report only the names in the archive, including those of removed groups.
+            // A broker that has not compared the broker groups reports only the names in the archive, including those of removed groups.
             let names = reports(desired).filter(|_| !next.is_followed).flat_map(|(_, report)| &report.groups);
             let mut names = BTreeSet::from_iter(names.cloned());
             if !names.is_empty() {
@@ -69,14 +69,14 @@ impl ArchivedGroups {
 
 /// Whether the archive determines the broker groups. That lasts while brokers restart, or read it for another time.
 pub(crate) fn is_followed(desired: &Desired) -> bool {
-    let is_earlier_release = |report: &ObservedArchive| {
+    let lacks_membership = |report: &ObservedArchive| {
         report.membership.is_none() && report.reason == Some(ArchiveReason::Standby)
     };
 
     newest(desired).is_some()
         || (recorded(desired).is_followed
             && (!all_serve(desired) || forced_removal(desired).is_some())
-            && !reports(desired).any(|(_, report)| is_earlier_release(report)))
+            && !reports(desired).any(|(_, report)| lacks_membership(report)))
 }
 
 /// Reports restored broker groups that the manifest would remove without a drain. Its policy may be left over from the

@@ -1,6 +1,6 @@
 //! Collects the input of [`crate::queue_lists`] from the observed state, and turns its decisions into steps and status.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use manifest::cluster::status::{GroupState, KeyMove, MAX_LISTED_TOPICS, TopicsStatus};
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
@@ -8,13 +8,12 @@ use manifest::cluster::{IdleGroups, ScaleInPolicy};
 use super::applied_config::configured_permission;
 use super::groups::Records;
 use super::outcome::{Outcome, running_groups};
-use super::restarts::PriorRestarts;
 use super::scale_in::{Progress, elapsed};
 use crate::Timestamp;
 use crate::desired::Desired;
 use crate::desired::topology::READ_WRITE;
 use crate::queue_lists::{
-    BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange, MOVING_KEYS, PLACED_TOPIC, SilentGroup,
+    BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange, MOVING_KEYS, PLACED_TOPIC,
 };
 use crate::status::{self, reasons::MAX_MESSAGE_CHARS};
 use crate::step::{Action, Step, Waiting};
@@ -90,26 +89,7 @@ fn phase_of(kind: ChangeKind) -> Option<&'static str> {
 
 /// Returns the topics for the status. While a master does not respond, they are the previous ones.
 pub(crate) fn summary(desired: &Desired) -> TopicsStatus {
-    let input = input(desired);
-    let summary = input.summary().unwrap_or_else(|| desired.observed.cluster.status.topics.clone());
-
-    // A stop silences one broker group after another, and a recorded guess would then stay while the cluster is stopped.
-    let dependent = topics_that_depend_on_list(desired, &input, SilentGroup::HasNoQueues);
-    TopicsStatus { depend_on_list: dependent.into_iter().take(MAX_LISTED_TOPICS).collect(), ..summary }
-}
-
-/// Returns the topics whose keys a version without queue lists would move. Those of the status stay until every master
-/// has reported its topics, which a broker that follows an archive does not.
-pub(crate) fn topics_that_depend_on_list(
-    desired: &Desired,
-    input: &Input,
-    silent: SilentGroup,
-) -> BTreeSet<String> {
-    let mut topics = input.topics_that_depend_on_list(silent);
-    if !input.sees_every_master() || input.groups.keys().any(|index| desired.follows(*index)) {
-        topics.extend(desired.observed.cluster.status.topics.depend_on_list.iter().cloned());
-    }
-    topics
+    input(desired).summary().unwrap_or_else(|| desired.observed.cluster.status.topics.clone())
 }
 
 pub(super) fn hold_on_joining(desired: &Desired, index: u32) -> Option<Hold> {
@@ -130,24 +110,6 @@ pub(super) fn has_producers(desired: &Desired, index: u32, state: GroupState) ->
             hold != Hold::Unknown || configured_permission(desired, index) == Some(READ_WRITE)
         }),
     }
-}
-
-/// Delays the restarts of an upgrade until every ordered topic has its list. A cluster with a failed broker does not wait,
-/// because the restart may be its repair.
-pub(super) fn delay_upgrade(desired: &Desired, prior: PriorRestarts, outcome: &mut Outcome) -> PriorRestarts {
-    let groups = &desired.observed.cluster.status.brokers.group_statuses;
-    let is_healthy = |group| status::is_ready(group) && status::full_disk(desired, group).is_none();
-    if !matches!(prior, PriorRestarts::Idle) || !groups.iter().all(is_healthy) {
-        return prior;
-    }
-
-    let input = input(desired);
-    let Some(topic) = input.hold_on_upgrade() else { return prior };
-    outcome.waiting.push(Waiting::pending(
-        "RollingOut",
-        format!("topic {topic} gets its fixed queue list before brokers restart"),
-    ));
-    PriorRestarts::InProgress(None)
 }
 
 /// Returns the progress of a drain that a topic holds back.

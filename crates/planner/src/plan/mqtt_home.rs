@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use manifest::cluster::Stateless;
 use manifest::cluster::status::{ArchiveRole, GroupState};
-use manifest::versions::has_mqtt_state;
 
 use super::groups::Records;
 use super::outcome::{Outcome, running_groups};
@@ -22,11 +21,6 @@ use crate::step::Waiting;
 pub(crate) const SETTING: &str = "mqttHomeGroup";
 /// The wait reason of a removal that would delete the state of enabled gateways.
 pub(crate) const REASON: &str = "MqttHomeGroup";
-
-/// Whether the cluster runs gateways that need a home group.
-pub(crate) fn is_needed(desired: &Desired) -> bool {
-    desired.spec().gateway.enabled && has_mqtt_state(desired.version_of(Stateless::Gateway.as_str()))
-}
 
 /// Returns the home group, if the cluster has one or needs one, and if it can be known yet.
 pub(crate) fn decide(desired: &Desired, records: &Records) -> Option<u32> {
@@ -45,7 +39,7 @@ pub(crate) fn recorded(desired: &Desired, records: &Records) -> Option<u32> {
 
 /// Explains why gateways cannot start yet.
 pub(super) fn wait(desired: &Desired, outcome: &Outcome) -> Option<Waiting> {
-    let is_waiting = is_needed(desired) && outcome.mqtt_home.is_none() && !desired.spec().stopped;
+    let is_waiting = desired.spec().gateway.enabled && outcome.mqtt_home.is_none() && !desired.spec().stopped;
     let group = unexamined(desired, &outcome.records).filter(|_| is_waiting)?;
     let message = format!(
         "gateways start when broker group {group} is ready, because it may be the MQTT home group; or name that in \
@@ -99,7 +93,13 @@ pub(super) fn refusal(remedy: &str) -> String {
 }
 
 fn configured<'a>(desired: &Desired<'a>) -> Option<&'a str> {
-    desired.spec().gateway.config.get(SETTING).map(|name| name.trim()).filter(|_| is_needed(desired))
+    desired
+        .spec()
+        .gateway
+        .config
+        .get(SETTING)
+        .map(|name| name.trim())
+        .filter(|_| desired.spec().gateway.enabled)
 }
 
 fn deployed(desired: &Desired) -> Option<String> {
@@ -154,5 +154,5 @@ fn first_choice(desired: &Desired, records: &Records) -> Option<u32> {
         let is_named = desired.spec().brokers.remove.iter().any(|named| named.unsigned_abs() == *index);
         (records.groups[index].state != GroupState::Active, is_named)
     };
-    running_groups(records).filter(may_stay).min_by_key(rank).filter(|_| is_needed(desired))
+    running_groups(records).filter(may_stay).min_by_key(rank).filter(|_| desired.spec().gateway.enabled)
 }

@@ -117,7 +117,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             "{} dead letters and discarded transactions are on no broker group that stays",
             exclusive.dead_letters
         );
-        let remedy = "the operator's log says why they cannot be moved; upgrade the brokers, or resend them and delete their topic";
+        let remedy = "the operator's log says why they cannot be moved; correct that, or resend them and delete their topic";
         return drain.until_timeout("Draining", "Draining", &text, remedy);
     }
 

@@ -14,6 +14,7 @@ use super::relays::{Path, current_path};
 use super::rollout::{RestartMethod, RolloutDecision};
 use super::scale_in::elapsed;
 use crate::desired::Desired;
+use crate::desired::check::runs_old_version;
 use crate::desired::topology::GroupTopology;
 use crate::labels::{POD_NAME, REDIRECTED_SINCE};
 use crate::object::Kind;
@@ -43,7 +44,7 @@ pub struct Redirect {
 /// plan also chooses. Everything else, such as the end of a redirect, is left to that plan.
 pub fn failover_redirects(validated: &Validated, observed: &Observed, now: Timestamp) -> Vec<Redirect> {
     let desired = Desired::new(validated, observed, now);
-    if desired.is_terminating() || desired.is_paused() {
+    if desired.is_terminating() || desired.is_paused() || runs_old_version(&desired).is_some() {
         return Vec::new();
     }
 

@@ -22,7 +22,7 @@ pub(super) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
     let recorded = &outcome.records;
     let is_standby = archive::is_standby(desired, recorded);
     // A standby must remove what the primary has removed.
-    let protected = outcome.mqtt_home.filter(|_| mqtt_home::is_needed(desired) && !is_standby);
+    let protected = outcome.mqtt_home.filter(|_| desired.spec().gateway.enabled && !is_standby);
 
     for index in recorded.in_state(GroupState::Draining) {
         let progress = if protected == Some(index) {

@@ -2,7 +2,7 @@
 //! no list yet.
 
 use super::topic::Topic;
-use super::{Input, moves, target};
+use super::{Input, target};
 use crate::observed::GroupState;
 
 /// Why a broker group must stay as it is.
@@ -32,15 +32,6 @@ impl Input<'_> {
         let topic =
             self.topics().find(|topic| topic.needs_list() && is_changeable(topic) && lacks_list(topic))?;
         Some(Hold::QueueList(topic.name.to_owned()))
-    }
-
-    /// Returns a topic that must get its list before an upgrade restarts the brokers. Later, an ordered topic lacks a list
-    /// only in its first seconds.
-    pub(crate) fn hold_on_upgrade(&self) -> Option<&str> {
-        let is_old = |index: &u32| self.master(*index).is_some_and(|master| !master.can_move_keys);
-        let awaits_list =
-            |topic: &Topic| topic.newest().is_none() && topic.needs_list() && moves::decide(topic).is_some();
-        self.groups.keys().any(is_old).then(|| self.topics().find(awaits_list))?.map(|topic| topic.name)
     }
 
     /// Returns why a draining broker group must still accept messages.

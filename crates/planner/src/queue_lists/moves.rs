@@ -80,11 +80,8 @@ fn fix(topic: &Topic) -> Result<Option<ListChange>, Wait> {
     }
 
     // The other broker groups get the topic without queues. They keep its route while the listed ones are down, when a
-    // new producer would otherwise create the topic elsewhere. An old master would reject MQTT messages for such a topic.
-    let hosts = topic
-        .hosts
-        .iter()
-        .filter(|host| host.copy.is_some() || (host.group.has_producers && host.can_move_keys));
+    // new producer would otherwise create the topic elsewhere.
+    let hosts = topic.hosts.iter().filter(|host| host.copy.is_some() || host.group.has_producers);
     let mut writes = Vec::from_iter(hosts.map(|host| host.write(&first, Phase::Stable)));
     writes.sort_by_key(|write| write.creates);
 
@@ -161,14 +158,11 @@ fn recover(topic: &Topic, sealed: &Host, state: &LayoutState) -> Result<ListChan
 }
 
 fn advance(topic: &Topic, current: &Layout, next: &Layout) -> Result<ListChange, Wait> {
-    let participants = participants(topic, current, next);
-    if let Some(host) = participants.iter().find(|host| !host.can_move_keys) {
-        return Err(Wait::Upgrade(host.index));
-    }
     if !topic.is_served(current) || !topic.all_name_servers_respond() {
         return Err(Wait::NameServers);
     }
 
+    let participants = participants(topic, current, next);
     let prepared_since = |host: &Host| match &host.state()?.phase {
         Phase::Prepared { next: prepared, since } if prepared == next => Some(*since),
         _ => None,

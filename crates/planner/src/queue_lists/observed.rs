@@ -24,8 +24,6 @@ pub struct MasterTopics {
     pub topics: BTreeMap<String, TopicCopy>,
     /// The other topics that have orderly consumers.
     pub consumed_orderly: BTreeSet<String>,
-    /// Whether its release can close single queues. An older one only stores a list.
-    pub can_move_keys: bool,
 }
 
 /// A topic's settings on one master.
@@ -52,7 +50,7 @@ pub enum Obstacle {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NameServerLists {
-    /// Its release ignores queue lists.
+    /// It ignores queue lists, as Apache's does.
     Unsupported,
     Served {
         /// The revision of the list in each topic's route.

@@ -19,7 +19,6 @@ pub(super) struct Host<'a> {
     pub(super) index: u32,
     pub(super) group: &'a BrokerGroup,
     pub(super) copy: Option<&'a TopicCopy>,
-    pub(super) can_move_keys: bool,
 }
 
 impl Input<'_> {
@@ -52,7 +51,7 @@ impl Input<'_> {
                 .topics
                 .get(name)
                 .filter(|copy| group.state != GroupState::Joining || !copy.declines_list);
-            Some(Host { index: *index, group, copy, can_move_keys: master.can_move_keys })
+            Some(Host { index: *index, group, copy })
         };
 
         let mut hosts = Vec::from_iter(self.groups.iter().filter_map(host));

@@ -13,8 +13,6 @@ const MAX_NAMED_READERS: usize = 3;
 pub enum Wait {
     /// The master of this broker group does not respond.
     Master(u32),
-    /// This broker group runs a release that cannot move keys.
-    Upgrade(u32),
     /// This broker group of the next list accepts no messages.
     Writable(u32),
     NameServers,
@@ -43,11 +41,7 @@ impl Wait {
     /// Returns the value of `status.topics.moves[].phase`.
     pub(crate) fn phase(&self) -> &'static str {
         match self {
-            Wait::Master(_)
-            | Wait::Upgrade(_)
-            | Wait::Writable(_)
-            | Wait::NameServers
-            | Wait::Obstacle(_) => "Delayed",
+            Wait::Master(_) | Wait::Writable(_) | Wait::NameServers | Wait::Obstacle(_) => "Delayed",
             Wait::Routes { .. } => "Preparing",
             Wait::UnknownReaders | Wait::Readers(_) => "WaitingForConsumers",
             Wait::Producers { .. } => "Settling",
@@ -59,7 +53,6 @@ impl fmt::Display for Wait {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Wait::Master(index) => write!(out, "its queue list waits until the master of broker group {index} responds"),
-            Wait::Upgrade(index) => write!(out, "its keys move when broker group {index} runs a newer version"),
             Wait::Writable(index) => write!(out, "its keys move when broker group {index} accepts messages"),
             Wait::NameServers => out.write_str("it waits until every name server responds and has its queue list"),
             Wait::Obstacle(Obstacle::UnreadableState) => out.write_str(

@@ -66,7 +66,7 @@ fn image(desired: &Desired, container: &Container) -> String {
 
     let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.observed.operator.image_prefix);
     // An image tag cannot contain the `+` of `+build`.
-    let tag = desired.version_of(container.component).replace('+', "_");
+    let tag = desired.effective.version.replace('+', "_");
     match container.component {
         // The console is part of the `gantry` CLI, and the relay is part of the broker's binary.
         "console" => format!("{prefix}gantry:{tag}"),

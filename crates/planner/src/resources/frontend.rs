@@ -70,7 +70,7 @@ pub(super) fn workload(
 /// Returns `spec.gateway.config` with the MQTT home group.
 pub(super) fn gateway_config(desired: &Desired, topology: &Topology) -> BTreeMap<String, String> {
     let mut config = desired.spec().gateway.config.clone();
-    if let Some(home) = topology.mqtt_home.filter(|_| mqtt_home::is_needed(desired)) {
+    if let Some(home) = topology.mqtt_home.filter(|_| desired.spec().gateway.enabled) {
         put(&mut config, mqtt_home::SETTING, manifest::group_name(desired.validated, home));
     }
     config

@@ -5,14 +5,13 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::{ServiceType, Stateless};
-use manifest::versions::NewSettings;
 use serde_json::json;
 
 use super::addresses::{Address, balancer_host};
 use super::child::annotated;
+use super::service;
 use super::stateless::Port;
 use super::static_config::put;
-use super::{new_settings, service};
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
@@ -23,11 +22,7 @@ const PART: Part = Part::Stateless(Stateless::Proxy);
 /// Returns the port's number, if proxies serve it.
 pub(super) fn number(desired: &Desired) -> Option<i32> {
     let proxy = &desired.spec().proxy;
-    let is_requested =
-        proxy.remoting.is_some() && NewSettings::of(&desired.effective.version) != NewSettings::Unknown;
-    let has_port = is_requested || new_settings::is_given(desired, PART, "remotingListenPort");
-
-    (proxy.enabled && proxy.remoting().enabled && has_port).then_some(PORT.1)
+    (proxy.enabled && proxy.remoting().enabled).then_some(PORT.1)
 }
 
 /// Returns the address that routes contain, if proxies serve the port. It is never that of a pod, because a client would

@@ -11,7 +11,6 @@ use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::observed::members::child;
-use crate::plan::mqtt_home;
 use crate::resources::child::{annotated, object};
 
 /// The name and number of a port.
@@ -48,7 +47,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
         let is_running = child(desired, Kind::Deployment, &desired.names.stateless(spec.role))
             .is_some_and(|observed| observed.json["spec"]["replicas"] != 0);
         let lacks_home = spec.role == Stateless::Gateway
-            && mqtt_home::is_needed(desired)
+            && desired.spec().gateway.enabled
             && topology.mqtt_home.is_none()
             && !topology.groups.is_empty();
         let replicas = if lacks_home && !is_running { 0 } else { replicas(desired, &spec) };

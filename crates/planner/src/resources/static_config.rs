@@ -10,7 +10,7 @@ use manifest::units::{parse_amount, parse_quantity};
 use serde_json::json;
 
 use super::live_config::is_live;
-use super::{access_files, controllers, new_settings};
+use super::{access_files, controllers};
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
 use crate::hash::hash8;
 use crate::labels::Part;
@@ -42,7 +42,6 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
     // The common Service leads to ready name servers only, and does not change with their number.
     let common_service = desired.names.service_host(&desired.names.name_servers());
     let ready_peers = format!("{common_service}:{}", desired.name_server_port());
-    let has_peers = new_settings::is_given(desired, Part::NameServers, "warmUpPeers");
 
     let files = (0..MAX_NAME_SERVERS).map(|ordinal| {
         let mut settings = desired.effective.name_servers.config.clone();
@@ -54,9 +53,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
         put(&mut settings, "listenPort", desired.name_server_port());
         put(&mut settings, "logLevel", desired.spec().logging.level.as_str());
         put(&mut settings, "warmUpMillis", warm_up.as_millis());
-        if has_peers {
-            put(&mut settings, "warmUpPeers", &ready_peers);
-        }
+        put(&mut settings, "warmUpPeers", &ready_peers);
         // Clients may list the name servers of both sites, and must not stay with those of the standby.
         if desired.spec().archive.as_ref().is_some_and(|archive| archive.site.is_some()) {
             put(&mut settings, "requireBrokers", true);
@@ -178,10 +175,6 @@ fn default_drain_ms(desired: &Desired) -> u128 {
 
 /// Returns a broker's workers for its CPU request. The broker itself sees only its limit, or all CPUs of the node.
 fn default_worker_threads(desired: &Desired) -> Option<u128> {
-    if !new_settings::is_given(desired, Part::Brokers, "workerThreads") {
-        return None;
-    }
-
     let resources = &desired.spec().brokers.resources;
     // Kubernetes takes the limit for a missing request.
     let request = resources.requests.get("cpu").or(resources.limits.get("cpu"))?;

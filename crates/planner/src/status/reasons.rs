@@ -386,9 +386,8 @@ pub const MANUAL: &[Reason] = &[
         "AwaitingStandby",
         "`archive.primary` names another site, which has not shown that it can take over every broker group. This \
          site still accepts messages.",
-        "Check the name, set the same `archive.primary` on the other site, and check that it is `Ready`. If it runs \
-         an older release or does not exist yet, run `gantry handover NAME` here. To cancel, set `archive.primary` \
-         back.",
+        "Check the name, set the same `archive.primary` on the other site, and check that it is `Ready`. If it \
+         does not exist yet, run `gantry handover NAME` here. To cancel, set `archive.primary` back.",
     ),
     entry(
         "Backfilling",
@@ -762,7 +761,7 @@ pub const MANUAL: &[Reason] = &[
          configuration names the broker group. New messages with the same key go to another broker group, where consumers may read them \
          before the older ones.",
         "Stop the topic's producers until every message is read. The operator then removes the broker group, and the \
-         producers can start again. To avoid this, upgrade the cluster and give the topic a fixed queue list first. If the \
+         producers can start again. To avoid this, give the topic a fixed queue list first. If the \
          message mentions the order configuration, set it again without this broker group: `mqadmin updateOrderConf \
          -m put`. `brokers.scaleIn.policy: Force` skips the whole drain: unread messages of all topics are not \
          delivered, and are kept or deleted with the volumes, as `brokers.storage.whenScaled` says.",
@@ -1042,9 +1041,10 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "UnsupportedVersionJump",
         "The manifest requests a version that is too far from the running one, or an earlier version that lacks a \
-         feature which the brokers use.",
+         feature which the brokers use. Or the cluster runs or requests a version that is too old for the operator.",
         "Change one minor version at a time. For a rollback, the message names the feature and how to stop using it; \
-         see [roll back](operate/upgrade.md#roll-back).",
+         see [roll back](operate/upgrade.md#roll-back). For a cluster that is too old, first install the operator that \
+         the message names; see [versions](operate/upgrade.md#versions).",
     ),
     entry(
         "Upgrading",

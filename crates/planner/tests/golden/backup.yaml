@@ -1822,7 +1822,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: c1cb79699ee63046
+    gantry.rs/intent-hash: 75afaa5d94a48340
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -2386,8 +2386,8 @@ spec:
       annotations:
         description: >-
           Check the name, set the same `archive.primary` on the other site, and check
-          that it is `Ready`. If it runs an older release or does not exist yet, run `gantry
-          handover orders` here. To cancel, set `archive.primary` back.
+          that it is `Ready`. If it does not exist yet, run `gantry handover orders` here. To
+          cancel, set `archive.primary` back.
         runbook: docs/troubleshooting.md#awaitingstandby
         runbook_url: docs/troubleshooting.md#awaitingstandby
         summary: the switchover of {{ $labels.pod }} waits for the other site

@@ -3,13 +3,13 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: ef0aab38cb243123
+    gantry.rs/intent-hash: e8c092d5fcb041dd
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge
   namespace: default
@@ -25,13 +25,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4638bf3b909ddef6
+    gantry.rs/intent-hash: 471ff3a238759c88
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge-internal
   namespace: default
@@ -48,13 +48,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a95e150d1069e966
+    gantry.rs/intent-hash: ab47ae543cf75fb0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-hl
@@ -87,13 +87,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1549c99ccaaec0a5
+    gantry.rs/intent-hash: 86cb90f23c1a475b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
@@ -125,13 +125,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: f1967d4d757df910
+    gantry.rs/intent-hash: ec16d817638e5afa
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-0
@@ -163,13 +163,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ba9442827182bfc2
+    gantry.rs/intent-hash: 6037bacfe069b814
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-0-external
@@ -198,13 +198,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: dc6950324d2ee377
+    gantry.rs/intent-hash: ccac791d74797c3d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
   name: edge-broker-hl
@@ -237,13 +237,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: aad6bd0139ebda39
+    gantry.rs/intent-hash: 371f4a46d968cb4f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -276,13 +276,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c52280796b5e27fe
+    gantry.rs/intent-hash: 7c55942285976620
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -316,13 +316,13 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   annotations:
-    gantry.rs/intent-hash: 97d2b3315f6c1394
+    gantry.rs/intent-hash: 72dbadfd36e8d62e
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge-tls
   namespace: default
@@ -384,6 +384,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-1.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -397,6 +398,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-2.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -410,6 +412,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-3.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -423,6 +426,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-4.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -436,6 +440,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-5.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -449,6 +454,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-6.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -462,6 +468,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-7.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -475,6 +482,7 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
   edge-namesrv-8.properties: |
     aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
@@ -488,20 +496,21 @@ data:
     superUserFile=/etc/gantry/access/super-users
     tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
+    warmUpPeers=edge-namesrv.default.svc.cluster.local:9876
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: fff1c63c063993e5
+    gantry.rs/intent-hash: 5f25cbe9c4a50139
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
-  name: edge-namesrv-cac4ea2e
+  name: edge-namesrv-b84a650f
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -520,13 +529,13 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8f8e62be22d89e7c
+    gantry.rs/intent-hash: 5062a63ccfdda0ca
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge-client
   namespace: default
@@ -542,13 +551,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: fbf519a580bfb5ba
+    gantry.rs/intent-hash: 1ca3406044768f18
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
@@ -582,13 +591,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 218ab852167ad2b9
+    gantry.rs/intent-hash: 0b3f98805158b65f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -644,13 +653,13 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9d5bc79334c2a5d5
+    gantry.rs/intent-hash: 105d52f4740616d0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
@@ -675,13 +684,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 134bf5be49bd010e
+        gantry.rs/template-hash: 2864be62527913b8
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: edge
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: edge
         gantry.rs/component: namesrv
     spec:
@@ -726,7 +735,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.1.0
+        image: gantry-namesrv:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -797,7 +806,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: edge-namesrv-cac4ea2e
+          name: edge-namesrv-b84a650f
         name: static
       - emptyDir: {}
         name: data
@@ -902,13 +911,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0c9d5de1d406ec67
+    gantry.rs/intent-hash: c29ededad911b3b9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -947,7 +956,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 14a17940b1b80548
+    gantry.rs/intent-hash: 41773ebb6a8623c6
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -955,7 +964,7 @@ metadata:
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -973,14 +982,14 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 377b7cb39524d3e9
+    gantry.rs/intent-hash: 79718510bf263139
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1009,13 +1018,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 36f585bf3c156b20
+        gantry.rs/template-hash: ee5cdb4593f875f8
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: edge
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: edge
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1071,7 +1080,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.1.0
+        image: gantry-broker:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1194,13 +1203,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 27f6ec2222258942
+    gantry.rs/intent-hash: 900576f18e72e1ec
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge
   namespace: default
@@ -1562,13 +1571,13 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{\"external\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"edge-tls\",\"names\":[],\"trusted\":\"edge-tls\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"\"},\"superUser\":\"\",\"switching\":false}"
-    gantry.rs/intent-hash: a02c0ae7ec4a9f65
+    gantry.rs/intent-hash: 9008acf528ec145b
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: edge
   name: edge-access
   namespace: default

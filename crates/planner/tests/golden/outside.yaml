@@ -2,13 +2,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7ea886777df869ad
+    gantry.rs/intent-hash: 6a1a88a11eabd5be
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
   name: outside-internal
   namespace: messaging
@@ -25,13 +25,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 67c4e765f8afac9b
+    gantry.rs/intent-hash: a49bef6fc35bac82
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-hl
@@ -72,13 +72,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0f911c6c31550996
+    gantry.rs/intent-hash: 4d3f83035aea390d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
@@ -118,13 +118,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 22853cb41812d56e
+    gantry.rs/intent-hash: 37c86f62e0ec7745
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0
@@ -164,13 +164,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a1afe231a7283ee8
+    gantry.rs/intent-hash: 30a225fa932d4a8f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-node
@@ -200,13 +200,13 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-namesrv-0.mq.example.com
-    gantry.rs/intent-hash: d5d0021aa1969951
+    gantry.rs/intent-hash: 4924fa3ec623359e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-balancer
@@ -238,13 +238,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6809a1596243a292
+    gantry.rs/intent-hash: 597a3cabcc0ace07
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-named
@@ -272,13 +272,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fa065cdd371779c7
+    gantry.rs/intent-hash: 1f9852d725f2634c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
   name: outside-broker-hl
@@ -311,13 +311,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 29f863e1029e2bf0
+    gantry.rs/intent-hash: df57818884677d4f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -350,13 +350,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c6f189b50099c301
+    gantry.rs/intent-hash: 8ac186df37eeae2a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -388,13 +388,13 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-0.mq.example.com
-    gantry.rs/intent-hash: 88601887b1ac2e3b
+    gantry.rs/intent-hash: e3fdc6bfff43c792
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -431,13 +431,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: d7dccb25acb8e5ed
+    gantry.rs/intent-hash: ee9221150a4d640a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -470,13 +470,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c390ae80f1e306b6
+    gantry.rs/intent-hash: 5273d446b1c8adc9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -509,13 +509,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 06004e36485e0b5c
+    gantry.rs/intent-hash: 36d0527b8f2b1e17
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -547,13 +547,13 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-1.mq.example.com
-    gantry.rs/intent-hash: a8a80d563d8e0206
+    gantry.rs/intent-hash: f0f44d3fa66badcf
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -590,13 +590,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c666d9290b2e5823
+    gantry.rs/intent-hash: 5cedc063933a1e24
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -629,13 +629,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 970d83d88dd420cd
+    gantry.rs/intent-hash: 10e18d46b0bbe78e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -796,13 +796,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2bee707f220d253f
+    gantry.rs/intent-hash: 2c4571427d448b8a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-9f30b7e1
@@ -826,13 +826,13 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3ca39af1c6d6f7df
+    gantry.rs/intent-hash: 5f8487066f87cb34
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
   name: outside-client
   namespace: messaging
@@ -848,13 +848,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 42b9fcfa65d5b452
+    gantry.rs/intent-hash: 6e5ec7d1b35b0671
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
@@ -963,13 +963,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: cf4cdbadf1d8c315
+    gantry.rs/intent-hash: dd0140c1884e7850
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1045,13 +1045,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: c569f1316f54287e
+    gantry.rs/intent-hash: 050fa6537c3adbab
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
   name: outside-broker
@@ -1075,13 +1075,13 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f3ff1537732b2d6a
+    gantry.rs/intent-hash: 0edae0815bdff721
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
@@ -1106,13 +1106,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 0be1fb6ce627c6fe
+        gantry.rs/template-hash: 78d2094d83a87594
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: outside
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: 0.2.0_build.7
+        app.kubernetes.io/version: 0.3.0_build.7
         gantry.rs/cluster: outside
         gantry.rs/component: namesrv
     spec:
@@ -1157,7 +1157,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: registry.example.com/mq/gantry-namesrv:0.2.0_build.7
+        image: registry.example.com/mq/gantry-namesrv:0.3.0_build.7
         imagePullPolicy: Always
         livenessProbe:
           failureThreshold: 3
@@ -1346,13 +1346,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4a6b5520442432ab
+    gantry.rs/intent-hash: 3d8c8755e742bfe4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1413,7 +1413,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a6453f4cd0b01db5
+    gantry.rs/intent-hash: 91876fdcbc6699a2
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1421,7 +1421,7 @@ metadata:
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1439,14 +1439,14 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 83dbd4b56a775d58
+    gantry.rs/intent-hash: 2e6f5d08367c16f6
     gantry.rs/requested: "{\"attributesClass\":\"gold\",\"size\":\"50Gi\",\"storageClass\":\"fast\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1475,14 +1475,14 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ccbbee121badf713
+        gantry.rs/template-hash: 670ce5698b6cda19
         team: mq
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: outside
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: 0.2.0_build.7
+        app.kubernetes.io/version: 0.3.0_build.7
         gantry.rs/cluster: outside
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1547,7 +1547,7 @@ spec:
               fieldPath: spec.nodeName
         - name: TZ
           value: UTC
-        image: registry.example.com/mq/gantry-broker:0.2.0_build.7
+        image: registry.example.com/mq/gantry-broker:0.3.0_build.7
         imagePullPolicy: Always
         livenessProbe:
           failureThreshold: 3
@@ -1686,13 +1686,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   annotations:
-    gantry.rs/intent-hash: 678a11c780122a20
+    gantry.rs/intent-hash: 6ee9a13c63cb2fb7
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
     release: prometheus
   name: outside
@@ -1717,13 +1717,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 754e2d7bc2a2d146
+    gantry.rs/intent-hash: 677eb2492fb8947d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
   name: outside
   namespace: messaging
@@ -2037,13 +2037,13 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: f8c80f61e5f5fe45
+    gantry.rs/intent-hash: cf79aefe593b1fe6
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.2.0_build.7
+    app.kubernetes.io/version: 0.3.0_build.7
     gantry.rs/cluster: outside
   name: outside-access
   namespace: messaging

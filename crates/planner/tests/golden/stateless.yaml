@@ -3,13 +3,13 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1daf59e32c67090c
+    gantry.rs/intent-hash: ab43c859b34ab159
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
@@ -25,13 +25,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: beda012e3c7c3673
+    gantry.rs/intent-hash: 3df6e2c270a75386
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
   name: mq-internal
   namespace: default
@@ -48,13 +48,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: cad749e094d988c2
+    gantry.rs/intent-hash: 00b4d5b072ec561d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-hl
@@ -83,13 +83,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1b9a876015c005f1
+    gantry.rs/intent-hash: 33e6497628ab62b8
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -117,13 +117,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 31d92c2d0b36eeaf
+    gantry.rs/intent-hash: 3c267ffb30aa24fc
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-0
@@ -151,13 +151,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 586bdee82f38f94d
+    gantry.rs/intent-hash: 131f63dc3a85c0be
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
   name: mq-broker-hl
@@ -190,13 +190,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3e321f47928ab72c
+    gantry.rs/intent-hash: 2f6f685eab893d99
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -348,13 +348,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 85e17840cb73011d
+    gantry.rs/intent-hash: ec75966f8c2a1bea
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-d4221b2e
@@ -378,13 +378,13 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 189905251c141b5f
+    gantry.rs/intent-hash: 342f7820f9fdc360
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
   name: mq-client
   namespace: default
@@ -400,13 +400,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: ab281f6dcecb3a69
+    gantry.rs/intent-hash: 501e7f9c0df408c4
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -467,13 +467,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3595e4949c2eafc3
+    gantry.rs/intent-hash: da80e2fb45ff052e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -555,13 +555,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 152883b95527e628
+    gantry.rs/intent-hash: 43662cdedd0be843
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -598,13 +598,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d99154e1cc0e7d5a
+    gantry.rs/intent-hash: cc2704e08d02dd95
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -644,13 +644,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d161eba8b8831895
+    gantry.rs/intent-hash: 559a1db49ebfc7a6
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -685,13 +685,13 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: efe1a40bb3f6c36b
+    gantry.rs/intent-hash: 59077750d4f9b086
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
@@ -716,13 +716,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 68ce2f0493ae4bf6
+        gantry.rs/template-hash: 77fd16a86add9484
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: mq
         gantry.rs/component: namesrv
     spec:
@@ -767,7 +767,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.2.0
+        image: gantry-namesrv:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -940,13 +940,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9b64ac92015f3675
+    gantry.rs/intent-hash: 5280db231b3c335c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -985,7 +985,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e0f05c2552fa18aa
+    gantry.rs/intent-hash: 27837c9c1d17d70b
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -993,7 +993,7 @@ metadata:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1011,14 +1011,14 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4e94f710c2dbcf50
+    gantry.rs/intent-hash: 4d6a7c9991bba5c3
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
@@ -1047,13 +1047,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 03406e78ecd3da18
+        gantry.rs/template-hash: a554cbe2f99db236
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: mq
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1109,7 +1109,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.2.0
+        image: gantry-broker:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1250,13 +1250,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c3c331d35af80df7
+    gantry.rs/intent-hash: b0b3977985d0af0c
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy-d3f7ea38
@@ -1273,13 +1273,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9366645039a91c28
+    gantry.rs/intent-hash: fcc0c644b122f157
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1307,13 +1307,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 886c96f02a1bef3c
+    gantry.rs/intent-hash: d5e8d641773a9c71
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1337,13 +1337,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 000c00c0f4543a8f
+    gantry.rs/intent-hash: d92efda8f304f2ac
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1370,13 +1370,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: cf70d822bcf88858
+        gantry.rs/template-hash: 0b5d904e0e0369f6
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: mq
         gantry.rs/component: proxy
     spec:
@@ -1421,7 +1421,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-proxy:0.2.0
+        image: gantry-proxy:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1500,13 +1500,13 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   annotations:
-    gantry.rs/intent-hash: 20e01dc976db7a43
+    gantry.rs/intent-hash: 8ddfeac7486e218c
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
@@ -1556,13 +1556,13 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e057cc9bdb42877
+    gantry.rs/intent-hash: 171d73d9d7af77f4
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway-e9efab43
@@ -1579,13 +1579,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ac6a68a75ffda509
+    gantry.rs/intent-hash: b280af8d420ce188
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1625,13 +1625,13 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e0f3292fa39c39f
+    gantry.rs/intent-hash: 1e1f87092b3c2b44
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1655,13 +1655,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5b6b4fbc0d183d82
+    gantry.rs/intent-hash: 16cb1ad541a5bc78
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
@@ -1688,13 +1688,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 73fa745e7ef19b27
+        gantry.rs/template-hash: af2d75c599910821
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: mq
         gantry.rs/component: gateway
     spec:
@@ -1739,7 +1739,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-gateway:0.2.0
+        image: gantry-gateway:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1824,13 +1824,13 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: f74a2a8e517a95bf
+    gantry.rs/intent-hash: e0ee4c72075a00ba
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1848,13 +1848,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e97a948d388b873c
+    gantry.rs/intent-hash: fb39a357d0a1a265
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1882,13 +1882,13 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5ce9853d0c27ce19
+    gantry.rs/intent-hash: df6eb0eb65eab713
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
@@ -1915,13 +1915,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: fdb7b15e8b33e10f
+        gantry.rs/template-hash: 83112fb4a9e87079
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         gantry.rs/cluster: mq
         gantry.rs/component: console
     spec:
@@ -1978,7 +1978,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry:0.2.0
+        image: gantry:0.3.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2070,13 +2070,13 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 32188cde618636fa
+    gantry.rs/intent-hash: fcae4dae696c36db
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-remoting
@@ -2104,13 +2104,13 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: c973606e94fad2c5
+    gantry.rs/intent-hash: 6bae5894ff7526a6
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
@@ -2564,13 +2564,13 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: ef5c8f396d2b9532
+    gantry.rs/intent-hash: d9c943f1c79db0f9
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     gantry.rs/cluster: mq
   name: mq-access
   namespace: default

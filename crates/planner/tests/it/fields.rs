@@ -53,7 +53,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
     let mut rows = vec![
         ("clusterName", json!("other"), Immutable),
-        ("version", json!("0.1.1"), ALL),
+        ("version", json!("0.3.1"), ALL),
         ("commonMetadata", json!({ "labels": { "a": "b" } }), ALL),
         ("image.prefix", json!("example.com/"), ALL),
         ("image.pullPolicy", json!("Never"), ALL),
@@ -630,7 +630,7 @@ fn base() -> Value {
         "kind": "RocketMQCluster",
         "metadata": { "name": "mq", "namespace": "default" },
         "spec": {
-            "version": "0.1.0",
+            "version": "0.3.0",
             "nameServers": { "replicas": 2 },
             "brokers": {
                 "groups": 2,
@@ -662,7 +662,6 @@ fn with_all_roles() -> Value {
 
 fn with_remoting_port() -> Value {
     let mut manifest = with_all_roles();
-    manifest["spec"]["version"] = json!("0.2.0");
     manifest["spec"]["proxy"]["remoting"] = json!({ "service": { "type": "LoadBalancer" } });
     manifest
 }

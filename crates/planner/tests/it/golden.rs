@@ -84,7 +84,7 @@ fn remoting_port_is_exposed_only_by_its_own_service_and_routes_lead_there() {
         ("enabled: false", None, None),
     ] {
         let manifest = format!(
-            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ version: 0.2.0, \
+            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ version: 0.3.0, \
              brokers: {{ storage: {{ size: 4Gi }} }}, \
              proxy: {{ enabled: true, service: {{ type: LoadBalancer }}, remoting: {{ {remoting} }} }} }} }}"
         );
@@ -125,19 +125,18 @@ fn broker_on_an_empty_dir_is_configured_with_its_eviction_limit() {
 
 #[test]
 fn worker_threads_of_a_broker_follow_its_cpu_request() {
-    for (version, brokers, threads) in [
-        ("0.2.0", "resources: { requests: { cpu: 100m } }", Some("2")),
-        ("0.2.0", "resources: { requests: { cpu: 2500m }, limits: { cpu: 6 } }", Some("3")),
-        ("0.2.0", "resources: { requests: { cpu: 32 } }", Some("8")),
-        ("0.2.0", "resources: { limits: { cpu: 6 } }", Some("6")),
-        ("0.2.0", "resources: { requests: { cpu: 4 } }, config: { workerThreads: 16 }", Some("16")),
-        ("0.2.0", "resources: { requests: { memory: 1Gi } }", None),
-        ("0.1.0", "resources: { requests: { cpu: 4 } }", None),
+    for (brokers, threads) in [
+        ("resources: { requests: { cpu: 100m } }", Some("2")),
+        ("resources: { requests: { cpu: 2500m }, limits: { cpu: 6 } }", Some("3")),
+        ("resources: { requests: { cpu: 32 } }", Some("8")),
+        ("resources: { limits: { cpu: 6 } }", Some("6")),
+        ("resources: { requests: { cpu: 4 } }, config: { workerThreads: 16 }", Some("16")),
+        ("resources: { requests: { memory: 1Gi } }", None),
     ] {
         let spec = format!("brokers: {{ storage: {{ size: 8Gi }}, {brokers} }}");
-        let yaml = objects_as_yaml(&with_spec(&spec).replace("0.1.0", version));
+        let yaml = objects_as_yaml(&with_spec(&spec));
         let configured = yaml.lines().find_map(|line| line.trim().strip_prefix("workerThreads="));
-        assert_eq!(configured, threads, "{version}, {spec}");
+        assert_eq!(configured, threads, "{spec}");
     }
 }
 
@@ -240,7 +239,7 @@ fn objects(manifest: &str) -> Vec<Object> {
 fn with_spec(fields: &str) -> String {
     format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
-         spec: {{ version: 0.1.0, {fields} }}\n"
+         spec: {{ version: 0.3.0, {fields} }}\n"
     )
 }
 

@@ -3,7 +3,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: edge }
 spec:
-  version: "0.1.0"
+  version: "0.3.0"
   nameServers: { replicas: 1 }
   brokers: { groups: 1, replicasPerGroup: 1, storage: { size: 10Gi } }
   listeners:

@@ -3,7 +3,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: outside, namespace: messaging }
 spec:
-  version: "0.2.0+build.7"
+  version: "0.3.0+build.7"
   image: { prefix: registry.example.com/mq/, pullPolicy: Always, pullSecrets: [{ name: registry }] }
   serviceAccountName: mq
   dns: { clusterDomain: example.local }

@@ -83,8 +83,8 @@ pub struct Heartbeat {
     pub restarted: bool,
     /// How far its log has ever been confirmed, also before its process started.
     pub ever_confirmed: LogEnd,
-    /// Physical offset of its log's first byte; `None` from a release that reports neither this nor `restarted`.
-    pub begin: Option<u64>,
+    /// Physical offset of its log's first byte.
+    pub begin: u64,
     /// A range of its log is damaged.
     pub damaged: bool,
     /// Its queues or tables lack entries because of corruption.

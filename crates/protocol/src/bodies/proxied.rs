@@ -28,7 +28,7 @@ pub struct ProxiedClient {
     pub producer_groups: Vec<String>,
 }
 
-/// The response to a request without changes. Earlier releases respond without a body.
+/// The response to a request without changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UnregisteredSenders {

@@ -151,7 +151,7 @@ pub struct SubscriptionPage {
     pub broker_time_ms: i64,
     pub has_more: bool,
     pub next: SubscriptionCursor,
-    /// Whether the broker serves STORE_LOSSES.
+    /// Always true. The previous release's operator sends no STORE_LOSSES without it.
     pub stores_losses: bool,
     /// By `topic@group`.
     pub subscriptions: BTreeMap<String, Subscription>,

@@ -1,7 +1,5 @@
 //! The cause of an error response, where RocketMQ's response code stands for several.
 
-use super::legacy;
-use crate::codes::ResponseCode;
 use crate::frame::ExtWriter;
 use crate::requests::EncodeExt;
 
@@ -18,9 +16,8 @@ impl Rejection {
     /// The custom field of the response.
     pub const FIELD: &str = "gantryReason";
 
-    /// Returns the cause of a response from its [field](Rejection::FIELD), or from the remark of an older server.
-    pub fn read(code: ResponseCode, field: Option<&str>, remark: &str) -> Option<Rejection> {
-        let Some(field) = field else { return legacy::rejection(code, remark) };
+    /// Returns the cause that a response's [field](Rejection::FIELD) names, if this release knows it.
+    pub fn read(field: &str) -> Option<Rejection> {
         [Rejection::RateQuota, Rejection::RegistrationPending].into_iter().find(|known| known.name() == field)
     }
 
@@ -45,20 +42,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remark_decides_only_without_the_field() {
-        let over_rate = "User:ann exceeds its quota requestsPerSecond=1 on this server";
-        let cases = [
-            (Some("RateQuota"), "other words", Some(Rejection::RateQuota)),
-            (Some("OfALaterRelease"), over_rate, None),
-            (None, over_rate, Some(Rejection::RateQuota)),
-            (None, "User:ann exceeds its quota connections=1 on this server", None),
-        ];
-        for (field, remark, expected) in cases {
-            assert_eq!(
-                Rejection::read(ResponseCode::SYSTEM_BUSY, field, remark),
-                expected,
-                "{field:?} {remark}"
-            );
-        }
+    fn an_unknown_cause_is_ignored() {
+        assert_eq!(Rejection::read("RateQuota"), Some(Rejection::RateQuota));
+        assert_eq!(Rejection::read("OfALaterRelease"), None);
     }
 }

@@ -9,8 +9,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::legacy;
-
 /// Maximum number of consumer groups that a warning names.
 const MAX_NAMED_GROUPS: usize = 3;
 
@@ -48,7 +46,7 @@ pub enum Warning {
     TransactionsUndecided {
         minutes: u64,
     },
-    /// A warning of an older or a later release. The reason is empty if the broker gave none.
+    /// A warning of a later release, or one that was parsed from a text. The reason is empty if the text has none.
     #[serde(untagged)]
     Other {
         reason: String,
@@ -107,16 +105,16 @@ impl Warning {
     pub const ADVISORY: [&str; 5] =
         ["DeadLetters", "DeletedUnread", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
 
-    /// Returns the entries of a broker's runtime statistics that hold its warnings.
+    /// Returns the entries of a broker's runtime statistics that hold its warnings. `attention` is for readers of
+    /// `mqadmin brokerStatus`.
     pub fn to_stats(warnings: &[Warning]) -> [(&'static str, String); 2] {
         let texts = Vec::from_iter(warnings.iter().map(Warning::to_string));
         [("attention", texts.join("; ")), ("warnings", serde_json::json!(warnings).to_string())]
     }
 
-    /// Returns the warnings in the runtime statistics of a broker of any release.
+    /// Returns the warnings in the runtime statistics of a broker. Apache's broker has none.
     pub fn from_stats(stats: &BTreeMap<String, String>) -> Vec<Warning> {
-        let typed = stats.get("warnings").and_then(|json| serde_json::from_str(json).ok());
-        typed.unwrap_or_else(|| legacy::warnings(stats.get("attention").map_or("", String::as_str)))
+        stats.get("warnings").and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
     }
 
     /// Returns whether the cluster is healthy despite this warning.

@@ -4,10 +4,6 @@ use std::borrow::Cow;
 
 use super::headers;
 
-/// Part of the remark with which a Gantry name server rejects a route request (105) shortly after its start, while
-/// brokers may still register. Older releases match it instead of [`crate::reasons::Rejection`].
-pub const REGISTRATION_PENDING: &str = "brokers register still";
-
 headers! {
     /// GET_ROUTEINFO_BY_TOPIC (105).
     GetRouteInfo<'a> {

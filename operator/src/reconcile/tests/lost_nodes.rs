@@ -33,7 +33,7 @@ impl Running {
         let mut cluster = manifest::crd::with_defaults(&json!({
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,
             "metadata": { "name": "c", "namespace": "ns" },
-            "spec": { "version": "0.1.0", "nameServers": { "replicas": 1 }, "brokers": brokers },
+            "spec": { "version": "0.3.0", "nameServers": { "replicas": 1 }, "brokers": brokers },
         }));
         let manifest = manifest::read(&cluster).unwrap();
         let observed =
@@ -190,6 +190,22 @@ async fn standby_redirects_without_the_lease_and_without_waiting_for_the_lost_me
     let writes = running.fixture.writes();
     assert!(writes.len() <= 2, "each of the two pods writes at most once: {writes:?}");
     assert_eq!(BTreeSet::from_iter(writes), [format!("PATCH {}", first_service())].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_status_of_a_cluster_of_an_old_version_is_written() {
+    let running = Running::start();
+    running.edit_cluster(|cluster| cluster["status"]["version"] = json!("0.2.9"));
+    // The last accepted manifest is not a fallback either.
+    running.edit_cluster(|cluster| cluster["spec"]["nameServers"]["replicas"] = json!(2));
+    running.fixture.server.lock().objects.remove(&first_service());
+    running.sync_caches();
+
+    running.fixture.settle(&ClusterKey::new("ns", "c")).await;
+
+    assert_eq!(running.fixture.condition("c", "SpecAccepted").0, "UnsupportedVersionJump");
+    let writes = running.fixture.writes();
+    assert!(writes.iter().all(|write| write.ends_with("/c/status")), "{writes:?}");
 }
 
 #[tokio::test(start_paused = true)]

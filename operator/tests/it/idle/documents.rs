@@ -14,7 +14,7 @@ async fn missing_kinds_are_ignored_and_document_without_a_cluster_is_written_onc
     let (address, store) = start_kubernetes().await;
     store.lock().failures =
         [("rocketmqusers".to_owned(), 404), ("rocketmqconsumergroups".to_owned(), 403)].into();
-    let cluster = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
+    let cluster = json!({ "version": "0.3.0", "brokers": { "storage": { "size": "10Gi" } } });
     store.lock().put(&path("rocketmqclusters", "c"), object(manifest::KIND, "c", cluster));
     for name in ["stays", "goes"] {
         let spec = json!({ "clusterRef": { "name": "absent" }, "reclaimPolicy": "Delete" });

@@ -165,7 +165,7 @@ fn status(store: &SharedServer, pod: &str) -> Value {
         value.and_then(|value| value.parse::<u64>().ok()).unwrap_or(0)
     };
     json!({
-        "version": "0.1.0", "role": if ordinal == 0 { "Master" } else { "Slave" }, "brokerName": set,
+        "version": "0.3.0", "role": if ordinal == 0 { "Master" } else { "Slave" }, "brokerName": set,
         "brokerId": ordinal, "storeId": uid, "state": "Ok", "ready": true, "reason": "", "logBegin": 0, "logEnd": 0,
         "masterEnd": 0, "lagBytes": 0, "lagMillis": 0, "inSync": true, "configRevision": number("configRevision"),
         "configHash": "0", "permission": number("brokerPermission"), "diskUsedPercent": 12,

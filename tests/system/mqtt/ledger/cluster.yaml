@@ -4,7 +4,7 @@ kind: RocketMQCluster
 metadata:
   name: ledger
 spec:
-  version: "0.1.0"
+  version: "0.3.0"
   nameServers:
     replicas: 1
   controllers:

@@ -19,10 +19,6 @@ pub struct TopicsStatus {
     /// The topics that are ordered or have orderly consumers, but have no fixed queue list. Scaling can reorder them.
     #[schemars(length(max = MAX_LISTED_TOPICS))]
     pub without_list: Vec<String>,
-    /// The topics whose keys would move to other queues without their fixed queue list. They prevent a rollback to 0.2.
-    #[schemars(length(max = MAX_LISTED_TOPICS))]
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub depend_on_list: Vec<String>,
     /// The topics whose keys are being moved.
     #[schemars(length(max = MAX_LISTED_TOPICS))]
     pub moves: Vec<KeyMove>,

@@ -335,7 +335,7 @@ fn merged(mut base: Value, patch: &Value) -> Value {
 
 /// Returns the minimal valid cluster with a patch merged into its spec.
 pub fn cluster(name: &str, patch: &Value) -> Value {
-    let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
+    let spec = json!({ "version": "0.3.0", "brokers": { "storage": { "size": "10Gi" } } });
     json!({
         "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name },
         "spec": merged(spec, patch),

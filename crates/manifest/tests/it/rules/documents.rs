@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::rules::client_side::violations;
 
 const CLUSTER: &str = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, \
-                       spec: { version: 0.1.0, brokers: { storage: { size: 1Gi } } } }\n";
+                       spec: { version: 0.3.0, brokers: { storage: { size: 1Gi } } } }\n";
 
 fn document(kind: &str, name: &str, fields: &str) -> String {
     format!(

@@ -39,7 +39,7 @@ fn quotas_are_applied_corrected_and_removed() {
 fn quotas_without_effect_are_reported_and_not_written_repeatedly() {
     let quotas = json!({ "connections": 5 });
     for (support, expected, remedy) in [
-        (QuotaSupport::Unsupported, json!({}), "upgrade the cluster"),
+        (QuotaSupport::Unsupported, json!({}), "use Gantry brokers"),
         (QuotaSupport::AccessControlOff, quotas.clone(), "set spec.acl.enabled"),
     ] {
         let mut fixture = Fixture::new();

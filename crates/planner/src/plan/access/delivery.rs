@@ -21,11 +21,6 @@ pub(super) fn servers<'a>(desired: &Desired<'a>) -> impl Iterator<Item = &'a Obs
     desired.observed.pods.iter().filter(|pod| is_server(pod))
 }
 
-/// Returns a pod that does not mount the Secret, because an older operator created it.
-pub(super) fn without_mount<'a>(desired: &Desired<'a>) -> Option<&'a ObservedPod> {
-    servers(desired).find(|pod| !pod.mounts_access)
-}
-
 /// Returns the pods that have not loaded the revision yet. Failing pods are skipped, because they load the current
 /// Secret when they start.
 pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a ObservedPod> {
@@ -43,7 +38,7 @@ pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a Obse
 /// Whether the next step may rely on this revision.
 pub(super) fn is_settled(desired: &Desired, record: &Record) -> bool {
     let has_reconnected = record.delivered.is_some_and(|at| desired.now.as_second() - at >= RECONNECT_S);
-    servers(desired).next().is_none() || (has_reconnected && without_mount(desired).is_none())
+    servers(desired).next().is_none() || has_reconnected
 }
 
 /// Returns a step that annotates a pod so that its kubelet refreshes its volumes, if that is due.
@@ -55,7 +50,7 @@ pub(super) fn touch(desired: &Desired, record: &Record, pod: &ObservedPod) -> Op
         (now - record.revision).clamp(0, DELIVERY_TIMEOUT_S) / TOUCH_AGAIN_S
     );
 
-    let is_due = pod.mounts_access && !pod.terminating && pod.annotations.get(REFRESHED) != Some(&mark);
+    let is_due = !pod.terminating && pod.annotations.get(REFRESHED) != Some(&mark);
     (is_due && loaded_revision(desired, pod).is_some()).then(|| {
         let patch = json!({ "metadata": { "annotations": { REFRESHED: mark } } });
         let reason = format!("{} gets revision {} of its Secret", pod.name, record.revision);

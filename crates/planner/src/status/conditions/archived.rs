@@ -46,8 +46,7 @@ impl View<'_, '_> {
         }
         if let Some(index) = self.running().find(|index| report(self.desired, *index).is_none()) {
             let text = format!(
-                "broker group {index} has not reported the state of its archive; its master must be running, with \
-                 version 0.2.0 or later"
+                "broker group {index} has not reported the state of its archive; its master must be running"
             );
             return Some(state("Unknown", "ObservationFailed", text));
         }

@@ -160,17 +160,15 @@ fn access_secret_is_recreated_with_the_same_modes_and_inner_user() {
 }
 
 #[test]
-fn outdated_pod_is_refreshed_then_reported_and_pod_without_the_volume_is_awaited() {
+fn outdated_pod_is_refreshed_then_reported() {
     let mut world = running("Disabled", "");
-    world.pods.get_mut("mq-broker-0-1").unwrap().mounts_access = false;
     world.stale_revisions.insert("mq-namesrv-0".to_owned(), 0);
     world.manifest = manifest("Disabled", ACL);
     (0..5).for_each(|_| advance(&mut world, 1));
-    assert_eq!((modes(&world).1, reason(&world, "Ready").as_str()), (None, "Securing"));
+    assert_eq!((modes(&world).1, reason(&world, "Ready").as_str()), (Some(Enforcement::Enforce), "Securing"));
     let touched = world.pods.values().filter(|pod| pod.annotations.contains_key(REFRESHED));
     assert_eq!(touched.map(|pod| &pod.name).collect::<Vec<_>>(), ["mq-namesrv-0"]);
 
-    world.pods.get_mut("mq-broker-0-1").unwrap().mounts_access = true;
     (0..2).for_each(|_| advance(&mut world, 200));
     assert_eq!(modes(&world).1, Some(Enforcement::Enforce));
     assert!(world.waiting[0].message.starts_with("mq-namesrv-0 has not loaded"), "{:?}", world.waiting);
@@ -188,7 +186,7 @@ fn no_steps_are_planned_when_only_secret_metadata_is_visible() {
 fn manifest(mode: &str, extra: &str) -> Validated {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
-         spec: {{ version: 0.1.0, {extra} nameServers: {{ replicas: 1 }}, \
+         spec: {{ version: 0.3.0, {extra} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 1, replicasPerGroup: 2, storage: {{ size: 4Gi }} }}, \
          listeners: [{{ name: internal, type: PodService, port: 10911, tls: {{ mode: {mode} }} }}] }}"
     );

@@ -11,7 +11,7 @@ use manifest::cluster::status::{ArchiveRole, ArchiveStatus, ClusterStatus};
 use planner::archive::format_claims;
 use planner::dry_run::{settled, simulate};
 use planner::labels::{PROMOTE, REJOIN};
-use planner::observed::{ArchiveReason, Observation, ObservedArchive, ObservedMembership, OperatorSettings};
+use planner::observed::{ArchiveReason, ObservedArchive, ObservedMembership, OperatorSettings};
 use serde_json::{Value, json};
 use testkit::campaign::Seeds;
 
@@ -36,7 +36,7 @@ pub struct Bucket {
     /// Broker groups whose copy is not complete.
     copying: BTreeSet<u32>,
     problem: Option<ArchiveReason>,
-    /// The broker groups by `restoreTime`. Brokers of an earlier release report none.
+    /// The broker groups by `restoreTime`. Without an entry, brokers report none.
     members: BTreeMap<&'static str, Vec<u32>>,
     /// A broker that has messages which the archive lacks.
     diverged: Option<&'static str>,
@@ -183,7 +183,7 @@ fn standby_is_edited_under_faults_without_becoming_a_primary() {
         let owner = archive(&world).owner.clone();
         for _ in 0..100 {
             match random.below(40) {
-                0 => spec["version"] = json!(format!("0.1.{}", random.below(9))),
+                0 => spec["version"] = json!(format!("0.3.{}", random.below(9))),
                 1 => spec["brokers"]["replicasPerGroup"] = json!(1 + random.below(3)),
                 2 => spec["nameServers"]["replicas"] = json!(1 + random.below(2)),
                 3 => spec["brokers"]["groups"] = json!(2 + random.below(2)),
@@ -248,17 +248,6 @@ fn standby_follows_only_the_listed_broker_groups() {
     let world = standby(&spec, 4);
     assert_eq!(world.groups(), [0, 2]);
     assert_eq!(archive(&world).missing_groups, ["mq-broker-3"]);
-}
-
-#[test]
-fn former_primary_remembers_the_topics_that_prevent_a_rollback() {
-    let world = standby(&spec(), 2);
-    let mut observed = world.observed(&mut Random::with_state(1), false);
-    observed.topics.masters = [0, 1].map(|index| (index, Observation::Known(Default::default()))).into();
-    observed.cluster.status.topics.depend_on_list = vec!["orders".to_owned()];
-
-    let status = planner::plan(&world.manifest, &observed, world.now).status;
-    assert_eq!(status.topics.depend_on_list, ["orders"]);
 }
 
 #[test]
@@ -461,13 +450,13 @@ fn former_primary_with_controllers_is_upgraded_and_scaled_as_a_standby() {
     let primary = settled(&load(&spec), &OperatorSettings::default(), now);
     spec["archive"]["primary"] = json!("b");
     let demoted = simulate(&load(&spec), &primary, now).after;
-    spec["version"] = json!("0.1.1");
+    spec["version"] = json!("0.3.1");
     (spec["brokers"]["groups"], spec["brokers"]["replicasPerGroup"]) = (json!(2), json!(2));
     let run = simulate(&load(&spec), &demoted, now + Duration::from_secs(3_600));
     let status = &run.after.cluster.status;
     assert_eq!((&run.waiting, &run.pauses), (&vec![], &vec![]));
     assert_eq!(summary(status), ["True Standby", "False Standby", "False AsExpected", "True Standby"]);
-    assert_eq!((status.version.as_deref(), status.brokers.members), (Some("0.1.1"), 4));
+    assert_eq!((status.version.as_deref(), status.brokers.members), (Some("0.3.1"), 4));
 }
 
 const SERVING: [&str; 4] = ["True AllInSync", "True AllGroupsWritable", "False AsExpected", "True UpToDate"];
@@ -478,7 +467,7 @@ fn claim(group: u32, owner: &str) -> String {
 
 fn spec() -> Value {
     json!({
-        "version": "0.1.0",
+        "version": "0.3.0",
         "nameServers": { "replicas": 1 },
         "brokers": { "groups": 2, "replicasPerGroup": 2, "storage": { "size": "1Gi" } },
         "archive": { "url": "s3://backups/mq" },

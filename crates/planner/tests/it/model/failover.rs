@@ -14,7 +14,7 @@ use planner::observed::{
     ObservedFailover, ObservedNode, OperatorSettings, StoreState,
 };
 use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
-use protocol::reasons::legacy;
+use protocol::reasons::parse_warnings;
 use serde_json::{Value, json};
 
 mod closed_services;
@@ -133,7 +133,7 @@ fn new_controller_leader_without_heartbeats_changes_nothing() {
 #[test]
 fn upgrade_restarts_leader_and_master_last_and_redirects_services_without_stopping_writes() {
     let mut scenario = Scenario::settled();
-    scenario.spec["version"] = json!("0.1.1");
+    scenario.spec["version"] = json!("0.3.1");
     let run = scenario.converge();
     let expected = [
         "evict mq-namesrv-0",
@@ -337,23 +337,15 @@ fn controllers_behind_the_brokers_have_lost_their_state() {
 }
 
 #[test]
-fn a_rejected_broker_shows_lost_state_by_its_promised_epoch_and_an_older_one_by_its_text() {
-    let released = "has seen epoch 9, the controllers only 1: their state is outdated; rebuild them";
-    let cases = [
-        (Some(1), "other words", true),
-        (Some(0), released, false),
-        (None, released, true),
-        (None, "", false),
-    ];
-    for (ahead, reason, is_lost) in cases {
+fn a_rejected_broker_shows_lost_state_by_its_promised_epoch() {
+    for (ahead, is_lost) in [(Some(1), true), (Some(0), false), (None, false)] {
         let mut scenario = Scenario::settled();
         let known = scenario.election().epoch;
         let member = scenario.member(1);
         member.epoch = 0;
         member.promised_epoch = ahead.map(|ahead| known + ahead);
-        member.reason = reason.to_owned();
 
-        assert_eq!(scenario.reason("Degraded") == "StateLost", is_lost, "{ahead:?} {reason}");
+        assert_eq!(scenario.reason("Degraded") == "StateLost", is_lost, "{ahead:?}");
     }
 }
 
@@ -368,14 +360,14 @@ fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_on
     ]);
     for (reported, condition, event) in cases {
         let mut scenario = Scenario::settled();
-        scenario.member(2).warnings = legacy::warnings(&format!("{reported}: this; {}", "long ".repeat(300)));
+        scenario.member(2).warnings = parse_warnings(&format!("{reported}: this; {}", "long ".repeat(300)));
         let plan = scenario.plan();
         let events = plan.waiting.iter().filter(|waiting| waiting.needs_event());
         assert_eq!(Vec::from_iter(events.map(|event| (event.reason, event.blocked))), Vec::from_iter(event));
         assert_eq!(scenario.reason("Degraded"), condition);
         // The API server rejects a status with a longer text.
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);
-        scenario.member(2).warnings = legacy::warnings(&format!("{reported}: this; that"));
+        scenario.member(2).warnings = parse_warnings(&format!("{reported}: this; that"));
         let explanation = scenario.explain();
         assert_eq!(explanation.ready, condition == "AsExpected");
         let found = explanation.findings.iter().filter(|finding| finding.reason == reported);
@@ -458,7 +450,7 @@ impl Scenario {
             "groups": 1, "replicasPerGroup": 3, "replication": { "mode": "Controller" }, "storage": { "size": "10Gi" },
         });
         let spec = json!({
-            "version": "0.1.0", "nameServers": { "replicas": 1 }, "masterService": { "enabled": true }, "brokers": brokers,
+            "version": "0.3.0", "nameServers": { "replicas": 1 }, "masterService": { "enabled": true }, "brokers": brokers,
         });
         let scenario =
             Scenario { spec, observed: Observed::default(), now: "2030-01-01T00:00:00Z".parse().unwrap() };

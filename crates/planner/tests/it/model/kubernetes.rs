@@ -23,7 +23,7 @@ use crate::model::Random;
 use crate::model::archive::Bucket;
 
 /// A version whose image cannot be pulled.
-pub const BAD_VERSION: &str = "0.1.666";
+pub const BAD_VERSION: &str = "0.3.666";
 const NODES: u64 = 3;
 /// Number of past views that the operator's caches may return.
 const MAX_STALE_VIEWS: usize = 12;

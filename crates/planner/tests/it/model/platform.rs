@@ -23,7 +23,7 @@ fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
 
 fn running(spec: &str, brokers: &str) -> World {
     let mut world = World::new(manifest(spec, brokers), false);
-    world.operator.version = "0.2.0".to_owned();
+    world.operator.version = "0.3.0".to_owned();
     let admin = ObservedSecret { version: "1".to_owned(), certificate: Err(String::new()), user: Ok(()) };
     world.secrets.insert("admin".to_owned(), Some(admin));
     settle(&mut world);
@@ -77,7 +77,7 @@ fn restored_objects_are_adopted_without_a_restart_or_a_new_secret() {
     let (pods, authority) = (pod_uids(&world), object(&world, Kind::Secret, "mq-ca")["data"].clone());
     orphan_all(&mut world);
     create_again(&mut world);
-    world.operator.version = "0.2.7".to_owned();
+    world.operator.version = "0.3.7".to_owned();
     world.history.clear();
     settle(&mut world);
     assert_eq!((condition(&world, "Ready"), pod_uids(&world)), ("True AllInSync".to_owned(), pods));
@@ -100,12 +100,12 @@ fn restore_waits_for_all_stateful_sets_if_a_removed_group_has_left_its_volumes()
     settle(&mut world);
     orphan_all(&mut world);
     create_again(&mut world);
-    world.operator.version = "0.2.7".to_owned();
+    world.operator.version = "0.3.7".to_owned();
     let late = ["mq-broker-2", "mq-namesrv"]
         .map(|name| world.objects.remove_entry(&ObjectRef::new(Kind::StatefulSet, name)).unwrap());
     run(&mut world, 5);
     assert_eq!(world.cluster.status.brokers.group_statuses, []);
-    assert_eq!(world.live_plan().status.target_version.as_deref(), Some("0.2.0"));
+    assert_eq!(world.live_plan().status.target_version.as_deref(), Some("0.3.0"));
     world.objects.extend(late);
     settle(&mut world);
     assert_eq!((world.groups(), condition(&world, "Ready").as_str()), (vec![0, 2], "True AllInSync"));
@@ -183,15 +183,15 @@ fn version_is_the_operators_at_creation_and_stays() {
     let mut world = running("", "");
     let images = |world: &World| Vec::from_iter(world.pods.values().map(|pod| pod.image.clone()));
     let before = images(&world);
-    assert!(before.iter().all(|image| image.ends_with(":0.2.0")), "{before:?}");
-    world.operator.version = "0.3.0".to_owned();
+    assert!(before.iter().all(|image| image.ends_with(":0.3.0")), "{before:?}");
+    world.operator.version = "1.0.0".to_owned();
     settle(&mut world);
     assert_eq!(images(&world), before);
-    for spec in ["version: 0.2.1+7,", ""] {
+    for spec in ["version: 0.3.1+7,", ""] {
         world.manifest = manifest(spec, "");
         settle(&mut world);
-        assert!(images(&world).iter().all(|image| image.ends_with(":0.2.1_7")), "{spec}");
-        assert_eq!(world.cluster.status.version.as_deref(), Some("0.2.1+7"));
+        assert!(images(&world).iter().all(|image| image.ends_with(":0.3.1_7")), "{spec}");
+        assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1+7"));
     }
 }
 

@@ -20,7 +20,7 @@ apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: mq, namespace: default }
 spec:
-  version: 0.1.0
+  version: 0.3.0
   nameServers: { replicas: 3 }
   brokers:
     groups: 2
@@ -129,7 +129,7 @@ fn converged_cluster_needs_no_writes_including_status() {
 #[test]
 fn upgrade_restarts_slaves_first_and_masters_only_when_read_only() {
     let mut world = settled(TWO_BY_TWO);
-    change(&mut world, &TWO_BY_TWO.replace("version: 0.1.0", "version: 0.1.1"));
+    change(&mut world, &TWO_BY_TWO.replace("version: 0.3.0", "version: 0.3.1"));
     assert_eq!(
         restarts(&world),
         [
@@ -152,7 +152,7 @@ fn upgrade_restarts_slaves_first_and_masters_only_when_read_only() {
         };
         assert!(pushes("4"), "{:#?}", world.history);
     }
-    assert_eq!(world.cluster.status.version.as_deref(), Some("0.1.1"));
+    assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1"));
 }
 
 #[test]
@@ -255,11 +255,11 @@ fn name_servers_restart_only_while_running_brokers_are_registered_at_the_others(
 fn single_name_server_is_available_while_a_group_becomes_read_only() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
     let mut world = settled(&one);
-    world.manifest = manifest::load(&one.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
+    world.manifest = manifest::load(&one.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
     world.history.clear();
     let mut random = Random::with_state(11);
     let mut read_only = 0;
-    while world.cluster.status.version.as_deref() != Some("0.1.1") {
+    while world.cluster.status.version.as_deref() != Some("0.3.1") {
         world.tick(&mut random, false);
         let before: Vec<bool> = [0, 1].map(|group| is_configured_read_only(&world, group)).to_vec();
         reconcile(&mut world, &mut random, false).unwrap();
@@ -310,7 +310,7 @@ fn name_server_rollout_starts_only_in_a_window_and_continues_after_it() {
     let weekly = "groups: 2\n    rollout: { window: [{ schedule: \"0 3 * * 6\", duration: 1h }] }";
     let weekly = TWO_BY_TWO.replace("groups: 2", weekly);
     let mut world = settled(&weekly);
-    world.manifest = manifest::load(&weekly.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
+    world.manifest = manifest::load(&weekly.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
     world.history.clear();
     run(&mut world, 20);
     assert_eq!(restarts(&world), Vec::<String>::new());
@@ -549,10 +549,10 @@ fn running_member_that_does_not_apply_settings_is_reported() {
 fn rollout_continues_when_max_groups_in_parallel_is_lowered() {
     let with = |version: &str, max_parallel: u32| {
         let groups = format!("groups: 4\n    rollout: {{ maxGroupsInParallel: {max_parallel} }}");
-        TWO_BY_TWO.replace("groups: 2", &groups).replace("version: 0.1.0", &format!("version: {version}"))
+        TWO_BY_TWO.replace("groups: 2", &groups).replace("version: 0.3.0", &format!("version: {version}"))
     };
-    let mut world = settled(&with("0.1.0", 2));
-    world.manifest = manifest::load(&with("0.1.1", 2)).unwrap();
+    let mut world = settled(&with("0.3.0", 2));
+    world.manifest = manifest::load(&with("0.3.1", 2)).unwrap();
     let read_only = |world: &World| {
         let masters = (0..4).map(|group| format!("mq-broker-{group}-0"));
         let is_read_only = |master: &String| {
@@ -571,8 +571,8 @@ fn rollout_continues_when_max_groups_in_parallel_is_lowered() {
         reconcile(&mut world, &mut random, false).unwrap();
     }
     assert_eq!(read_only(&world), 2);
-    change(&mut world, &with("0.1.1", 1));
-    assert_eq!(world.cluster.status.version.as_deref(), Some("0.1.1"));
+    change(&mut world, &with("0.3.1", 1));
+    assert_eq!(world.cluster.status.version.as_deref(), Some("0.3.1"));
 }
 
 /// The model fails if a volume is deleted while no other member has its messages.
@@ -703,7 +703,7 @@ fn assert_is_current(world: &World, expected_reason: &str) {
 fn rejected_edit_changes_nothing() {
     let mut world = settled(TWO_BY_TWO);
     for (edit, expected) in [
-        (TWO_BY_TWO.replace("0.1.0", "0.7.0"), "UnsupportedVersionJump"),
+        (TWO_BY_TWO.replace("0.3.0", "0.7.0"), "UnsupportedVersionJump"),
         (TWO_BY_TWO.replace("groups: 2", "groups: 1\n    remove: [7]"), "UnknownGroupIndex"),
     ] {
         world.manifest = manifest::load(&edit).unwrap();
@@ -776,7 +776,7 @@ fn replace_policy_applies_to_slaves_but_not_masters() {
 fn a_pod_whose_volume_claim_is_being_deleted_is_not_restarted() {
     let mut world = settled(TWO_BY_TWO);
     world.claims.get_mut("data-mq-broker-0-1").unwrap().deleting = true;
-    world.manifest = manifest::load(&TWO_BY_TWO.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
+    world.manifest = manifest::load(&TWO_BY_TWO.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
     world.history.clear();
     run(&mut world, 40);
     assert_eq!(restarts(&world), ["mq-namesrv-0", "mq-namesrv-1", "mq-namesrv-2"]);
@@ -944,7 +944,7 @@ fn stuck_cluster_reports_the_root_cause_after_a_minute() {
 fn stalled_rollout_names_the_blocking_pod() {
     let mut world = settled(TWO_BY_TWO);
     world.manifest =
-        manifest::load(&TWO_BY_TWO.replace("version: 0.1.0", &format!("version: {BAD_VERSION}"))).unwrap();
+        manifest::load(&TWO_BY_TWO.replace("version: 0.3.0", &format!("version: {BAD_VERSION}"))).unwrap();
     run(&mut world, 30);
     let ready =
         world.live_plan().status.conditions.into_iter().find(|condition| condition.kind == "Ready").unwrap();
@@ -1219,7 +1219,7 @@ fn draining_group_is_upgraded_with_the_others() {
     let mut world = settled(TWO_BY_TWO);
     let edited = TWO_BY_TWO
         .replace("groups: 2", "groups: 1\n    remove: [0]")
-        .replace("version: 0.1.0", "version: 0.1.1");
+        .replace("version: 0.3.0", "version: 0.3.1");
     world.manifest = manifest::load(&edited).unwrap();
     world.history.clear();
     let mut random = Random::with_state(13);
@@ -1230,7 +1230,7 @@ fn draining_group_is_upgraded_with_the_others() {
     }
     let brokers = world.pods.values().filter(|pod| pod.name.contains("-broker-"));
     let images: Vec<&str> = brokers.map(|pod| pod.image.as_str()).collect();
-    assert_eq!((images.len(), images.iter().all(|image| image.ends_with("0.1.1"))), (4, true), "{images:?}");
+    assert_eq!((images.len(), images.iter().all(|image| image.ends_with("0.3.1"))), (4, true), "{images:?}");
     assert_eq!(world.cluster.status.brokers.group_statuses[0].state, GroupState::Draining);
 }
 
@@ -1239,11 +1239,11 @@ fn slave_required_for_acks_restarts_only_while_its_group_is_read_only() {
     let sync = TWO_BY_TWO.replace("groups: 2", "groups: 2\n    replication: { mode: Sync }");
     let restarts_of = |before: &str| {
         let mut world = settled(before);
-        world.manifest = manifest::load(&before.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
+        world.manifest = manifest::load(&before.replace("version: 0.3.0", "version: 0.3.1")).unwrap();
         world.history.clear();
         let mut random = Random::with_state(11);
         let mut sent_to = Vec::new();
-        while world.cluster.status.version.as_deref() != Some("0.1.1") {
+        while world.cluster.status.version.as_deref() != Some("0.3.1") {
             world.tick(&mut random, false);
             let before = restarts(&world).len();
             reconcile(&mut world, &mut random, false).unwrap();

@@ -45,7 +45,7 @@ pub struct User {
 impl User {
     pub fn new(random: &mut Random) -> User {
         let spec = Spec {
-            version: "0.1.0",
+            version: "0.3.0",
             name_servers: 1 + random.below(3),
             groups: 1 + random.below(3),
             replicas: 1 + random.below(3),
@@ -165,7 +165,7 @@ spec:
         let spec = &mut self.spec;
         let groups = world.cluster.status.brokers.group_statuses.iter().map(|group| group.index);
         match random.below(19) {
-            0 => spec.version = ["0.1.0", "0.1.1", BAD_VERSION][random.below(3) as usize],
+            0 => spec.version = ["0.3.0", "0.3.1", BAD_VERSION][random.below(3) as usize],
             1 => spec.name_servers = 1 + random.below(3),
             2..=4 => spec.groups = 1 + random.below(4),
             5 => spec.replicas = 1 + random.below(3),
@@ -300,7 +300,7 @@ spec:
         let spec = &mut self.spec;
         (spec.stopped, spec.paused, spec.protection) = (false, false, false);
         if spec.version == BAD_VERSION {
-            spec.version = "0.1.1";
+            spec.version = "0.3.1";
         }
         if spec.policy == "Refuse" {
             spec.policy = "Drain";

@@ -4,19 +4,19 @@ use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{ArchiveRole, GroupState};
 use planner::dry_run::mqtt::possibly_lost_state;
 use planner::dry_run::report::Report;
-use planner::dry_run::{DryRun, TimelineEntry, settled, simulate};
+use planner::dry_run::{DryRun, settled, simulate};
 use planner::object::{Kind, ObjectRef};
 use planner::observed::{Observation, Observed, ObservedArchive, OperatorSettings};
 use planner::plan;
 use planner::step::Action;
 use serde_json::{Value, json};
 
-use super::{assert_is_ready, change, manifest, now};
+use super::{assert_is_ready, manifest, now};
 
 type Fields = Vec<(&'static str, Value)>;
 
 fn gateway(enabled: bool, more: &[(&'static str, Value)]) -> Fields {
-    [&[("version", json!("0.2.0")), ("gateway.enabled", json!(enabled))], more].concat()
+    [&[("gateway.enabled", json!(enabled))], more].concat()
 }
 
 fn without_first() -> Fields {
@@ -234,36 +234,6 @@ fn plan_names_what_is_lost_with_the_home_and_a_new_one_is_chosen() {
             .contains("broker group 0 is probably")
     );
     assert_eq!(possibly_lost_state(&unknown, &unknown), None);
-}
-
-#[test]
-fn old_gateways_have_no_home_and_are_upgraded_once_after_the_brokers() {
-    let old = vec![("gateway.enabled", json!(true))];
-    let observed = running(&old);
-    assert_eq!((home(&observed.cluster.status), setting(&observed)), (None, None));
-    assert_eq!(groups(&change(&old, &without_first()).after), [(1, GroupState::Active)]);
-
-    let upgrade = apply(&observed, &gateway(true, &[]));
-    let restarts = upgrade.timeline.iter().filter_map(|entry| match entry {
-        TimelineEntry::Step(step) => match &step.action {
-            Action::Evict { pod, .. } => Some(pod.as_str()),
-            Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
-                object.json["spec"]["template"]["spec"]["containers"][0]["image"].as_str()
-            }
-            _ => None,
-        },
-        TimelineEntry::Wait(_) => None,
-    });
-    let restarts: Vec<&str> = restarts.collect();
-    assert!(restarts.len() == 6 && restarts[5].ends_with("gantry-gateway:0.2.0"), "{restarts:?}");
-    assert_home_is(&upgrade.after, "mq-broker-0");
-}
-
-#[test]
-fn gateway_with_its_own_image_gets_its_home_with_that_image() {
-    let observed = running(&vec![("gateway.enabled", json!(true))]);
-    let fields = gateway(true, &[("image.overrides.gateway", json!("example.com/gateway:new"))]);
-    assert_eq!(home(&plan(&manifest(&fields), &observed, now()).status), Some("mq-broker-0"));
 }
 
 #[test]

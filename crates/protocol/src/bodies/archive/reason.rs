@@ -1,6 +1,6 @@
 //! Encodes an [`ArchiveReason`] for readers of any release.
 //!
-//! The first operators and CLIs with an archive reject a broker's whole status if they do not know its `reason`. So that
+//! Operators and CLIs reject a broker's whole status if they do not know its `reason`. So that
 //! field has the closest reason that they know, and any later one is in `exactReason`.
 
 use serde::de::value::{Error, StrDeserializer};

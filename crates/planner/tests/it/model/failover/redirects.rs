@@ -93,6 +93,14 @@ fn reconcile_agrees_with_a_redirect_that_follows_from_the_election_alone() {
 }
 
 #[test]
+fn services_of_a_cluster_of_an_old_version_are_not_redirected() {
+    let mut scenario = Scenario::settled();
+    scenario.observed.cluster.status.version = Some("0.2.9".to_owned());
+    scenario.fail_over(2);
+    assert_eq!(scenario.redirect_at_once(), NOTHING);
+}
+
+#[test]
 fn second_failover_also_moves_the_services_that_the_first_one_redirected() {
     let mut scenario = redirected();
     scenario.fail_over(1);
@@ -165,7 +173,7 @@ fn brokers_learn_the_redirects_of_a_rolling_restart_even_if_it_waits_for_their_s
         scenario.spec["brokers"]["groups"] = json!(groups);
         scenario.spec["brokers"]["replication"]["minInSyncReplicas"] = json!(min_in_sync);
         scenario.converge();
-        scenario.spec["version"] = json!("0.1.1");
+        scenario.spec["version"] = json!("0.3.1");
         scenario.converge();
 
         let live = &scenario.observed.objects[&ObjectRef::new(Kind::ConfigMap, "mq-broker-0-live")];

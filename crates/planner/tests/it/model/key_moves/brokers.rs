@@ -18,7 +18,6 @@ pub struct Cluster {
     pub mutant: Option<Mutant>,
     pub brokers: BTreeMap<u32, Broker>,
     pub consumer_is_offline: bool,
-    pub can_move_keys: bool,
     /// The layout that the name server has.
     served: Option<Layout>,
     registers_at: i64,
@@ -56,7 +55,6 @@ impl Cluster {
             mutant,
             brokers: BTreeMap::new(),
             consumer_is_offline: false,
-            can_move_keys: true,
             served: None,
             registers_at: 0,
             next_index: 0,
@@ -148,8 +146,7 @@ impl Cluster {
     pub fn observed(&self) -> ObservedTopics {
         let master = |(index, broker): (&u32, &Broker)| {
             let topics = [(TOPIC.to_owned(), broker.topic.clone())].into();
-            let master =
-                MasterTopics { topics, can_move_keys: self.can_move_keys, ..MasterTopics::default() };
+            let master = MasterTopics { topics, ..MasterTopics::default() };
             (*index, if self.is_up(*index) { Observation::Known(master) } else { Observation::Unknown })
         };
 

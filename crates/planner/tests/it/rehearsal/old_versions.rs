@@ -1,0 +1,102 @@
+//! Tests that the operator neither changes nor creates a cluster of a version that is older than it supports.
+
+use planner::dry_run::settled;
+use planner::labels::VERSION;
+use planner::object::Kind;
+use planner::observed::{Observed, OperatorSettings};
+use planner::plan;
+use planner::step::Plan;
+use serde_json::json;
+
+use super::{manifest, now};
+
+const OLD: &str = "0.2.9";
+const RUNS_OLD: &str = "the cluster runs version 0.2.9, and this operator supports 0.3.0 and later; install operator 0.3.0, \
+                        set spec.version to 0.3.0, wait until status.version shows it, and then upgrade the operator";
+const ASKS_FOR_OLD: &str =
+    "spec.version: \"0.2.9\": the operator supports 0.3.0 and later; set it to 0.3.0 or later";
+
+/// Returns a cluster that has lost its Services, so that any reconcile has steps.
+fn damaged() -> Observed {
+    let mut observed = settled(&manifest(&[]), &OperatorSettings::default(), now());
+    observed.objects.retain(|reference, _| reference.kind != Kind::Service);
+    assert_ne!(plan(&manifest(&[]), &observed, now()).steps, []);
+    observed
+}
+
+fn with_old_pods(count: usize, recorded: Option<&str>) -> Observed {
+    let mut observed = damaged();
+    observed.cluster.status.version = recorded.map(str::to_owned);
+    for pod in observed.pods.iter_mut().take(count) {
+        pod.labels.insert(VERSION.to_owned(), OLD.to_owned());
+    }
+    observed
+}
+
+#[track_caller]
+fn assert_rejected(plan: &Plan, message: &str) {
+    let accepted = plan.status.conditions.iter().find(|condition| condition.kind == "SpecAccepted").unwrap();
+    assert_eq!((&*accepted.reason, &*accepted.message), ("UnsupportedVersionJump", message));
+    assert_eq!((plan.rejected, plan.steps.as_slice()), (true, [].as_slice()));
+}
+
+#[test]
+fn an_old_cluster_is_left_untouched_whatever_its_manifest_asks_for() {
+    let observed = with_old_pods(usize::MAX, Some(OLD));
+    for field in [
+        ("version", json!(OLD)),
+        ("version", json!("0.3.0")),
+        ("stopped", json!(true)),
+        ("paused", json!(true)),
+    ] {
+        let plan = plan(&manifest(&[field]), &observed, now());
+
+        assert_rejected(&plan, RUNS_OLD);
+        assert_eq!(plan.status.version.as_deref(), Some(OLD));
+    }
+}
+
+#[test]
+fn one_old_pod_or_the_status_alone_shows_an_old_cluster() {
+    let unfinished_rollback = with_old_pods(1, Some("0.3.0"));
+    let lost_status = with_old_pods(usize::MAX, None);
+    let mut stopped = with_old_pods(0, Some(OLD));
+    stopped.pods.clear();
+
+    for observed in [unfinished_rollback, lost_status, stopped] {
+        assert_rejected(&plan(&manifest(&[]), &observed, now()), RUNS_OLD);
+    }
+}
+
+#[test]
+fn an_old_pod_that_cannot_terminate_does_not_hold_an_upgraded_cluster() {
+    let mut observed = with_old_pods(1, Some("0.3.0"));
+    observed.pods[0].terminating = true;
+
+    assert!(!plan(&manifest(&[]), &observed, now()).rejected);
+}
+
+#[test]
+fn an_old_version_is_rejected_for_a_rollback_and_for_a_new_cluster() {
+    let old = manifest(&[("version", json!(OLD))]);
+
+    for observed in [damaged(), Observed::default()] {
+        assert_rejected(&plan(&old, &observed, now()), ASKS_FOR_OLD);
+    }
+
+    // Without a cluster to ask, `gantry plan` compares two files.
+    assert_eq!(manifest::check_change(&manifest(&[]), &old).unwrap_err().to_string(), ASKS_FOR_OLD);
+}
+
+#[test]
+fn an_old_cluster_can_be_deleted() {
+    let mut old = with_old_pods(usize::MAX, Some(OLD));
+    let mut current = damaged();
+    old.cluster.deleting = true;
+    current.cluster.deleting = true;
+
+    let steps = plan(&manifest(&[]), &old, now()).steps;
+
+    assert_ne!(steps, []);
+    assert_eq!(steps, plan(&manifest(&[]), &current, now()).steps);
+}
