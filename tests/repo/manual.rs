@@ -39,6 +39,13 @@ fn prose(page: &str) -> impl Iterator<Item = String> {
     })
 }
 
+/// Returns the first word of each second-level heading: `Unreleased` and the versions.
+fn changelog_sections() -> Vec<String> {
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let headings = changelog.lines().filter_map(|line| line.strip_prefix("## ")?.split(' ').next());
+    headings.map(str::to_owned).collect()
+}
+
 fn code_blocks(path: &str) -> Vec<String> {
     let page = fs::read_to_string(root().join(path)).unwrap();
     page.split("```").skip(1).step_by(2).map(str::to_owned).collect()
@@ -57,6 +64,28 @@ fn user_pages_use_the_terms_that_users_search_for() {
         }
     }
     assert_eq!(found, Vec::<String>::new());
+}
+
+/// A page that says what another version does is wrong after the next release. The current version may be in commands.
+#[test]
+fn only_the_changelog_speaks_of_earlier_versions() {
+    let mut earlier = changelog_sections();
+    earlier.retain(|version| version != env!("CARGO_PKG_VERSION"));
+    let is_version = |word: &str| earlier.iter().any(|version| version == word.trim_end_matches('.'));
+
+    let mut found = Vec::new();
+    for (path, page) in user_pages().into_iter().filter(|(path, _)| path != "CHANGELOG.md") {
+        let names_version = |line: &String| {
+            line.split(|letter: char| !letter.is_ascii_digit() && letter != '.').any(is_version)
+        };
+        found.extend(prose(&page).filter(names_version).map(|line| format!("{path}: {line}")));
+    }
+    assert_eq!(found, Vec::<String>::new());
+}
+
+#[test]
+fn the_changelog_starts_with_unreleased_changes_and_has_this_version() {
+    assert_eq!(changelog_sections()[..2], ["Unreleased", env!("CARGO_PKG_VERSION")]);
 }
 
 #[test]
