@@ -16,18 +16,13 @@ const TIMEOUT_MS: &str = "30000";
 const SETTINGS: &[(&str, &str)] = &[("transactionCheckInterval", "10000"), ("transactionTimeOut", "3000")];
 
 #[test]
-fn one_master_serves_4_9() {
-    check("one-master", "core,features", "4.9.8");
-}
-
-#[test]
 fn one_master_serves_5_5() {
     check("one-master", "core,features,new", "5.5.0");
 }
 
 #[test]
-fn sync_replication_serves_4_9() {
-    check("2m-2s-sync", "core", "4.9.8");
+fn async_replication_serves_4_9() {
+    check("2m-2s-async", "core,features", "4.9.8");
 }
 
 #[test]
@@ -41,13 +36,26 @@ fn sync_replication_serves_the_admin_tools_of_5_5() {
 }
 
 #[test]
-fn async_replication_serves_5_3() {
-    check("2m-2s-async", "core", "5.3.3");
+fn failover_serves_5_3_and_its_admin_tools() {
+    check("failover", "core,admin,mqadmin,mqadmin-controller", "5.3.3");
 }
 
 #[test]
-fn failover_serves_5_3_and_its_admin_tools() {
-    check("failover", "core,admin,mqadmin,mqadmin-controller", "5.3.3");
+#[ignore = "other tests have this client and this cluster; make chaos runs it"]
+fn one_master_serves_4_9() {
+    check("one-master", "core,features", "4.9.8");
+}
+
+#[test]
+#[ignore = "other tests have this client and this cluster; make chaos runs it"]
+fn sync_replication_serves_4_9() {
+    check("2m-2s-sync", "core", "4.9.8");
+}
+
+#[test]
+#[ignore = "other tests have this client and this cluster; make chaos runs it"]
+fn async_replication_serves_5_3() {
+    check("2m-2s-async", "core", "5.3.3");
 }
 
 /// The groups `mqadmin` and `mqadmin-controller` change their cluster, so they must be the last of `groups`.

@@ -17,15 +17,27 @@ fn the_examples_of_the_manual_receive_what_they_send() {
     for (language, source) in EXAMPLES {
         assert!(PAGE.contains(source), "the manual shows another example in {language}");
     }
+
+    run_examples(&["python", "node"]);
+}
+
+#[test]
+#[ignore = "its build compiles 255 more crates; make chaos runs it"]
+fn the_rust_example_receives_what_it_sends() {
+    run_examples(&["rust"]);
+}
+
+fn run_examples(languages: &[&str]) {
     let mut cluster = Cluster::from_manifest(include_str!("../../deploy/quickstart.yaml"));
     let proxy = cluster.proxy();
-    for (language, _) in EXAMPLES {
+    for language in languages.iter().copied() {
         output(Command::new(gantry()).args(["topic", "create", language, "-n", &cluster.name_server(0)]));
         let lines = output(script("compat/sdks/run").args([language, &proxy, language]));
         // The log of an SDK may have begun the line.
         let id = lines.lines().find_map(|line| line.strip_suffix(" hello")?.rsplit("received ").next());
         assert!(id.is_some_and(|id| lines.contains(&format!("sent {id}\n"))), "{language}: {lines}");
     }
+
     assert_eq!(cluster.logged_warnings(), Vec::<String>::new());
     assert!(cluster.stop());
 }
