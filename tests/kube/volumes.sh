@@ -48,7 +48,8 @@ volumes() {
       free=$((free + 1))
     done
   done; done >"$run/volumes.yaml"
-  [ ! -s "$run/volumes.yaml" ] || kubectl create -f "$run/volumes.yaml" >/dev/null
+  # To validate, kubectl parses the API's schema again for each volume.
+  [ ! -s "$run/volumes.yaml" ] || kubectl create --validate=false -f "$run/volumes.yaml" >/dev/null
 }
 volume() { # NAME CLASS NODE SIZE
   local nodes=node$3
