@@ -52,7 +52,7 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     say!("lifecycle", "paused and resumed");
 
     load.pause_consumer();
-    load.until("messages wait for their consumer", LONG, |ledger| ledger.missing > 200);
+    load.until("messages wait for their consumer", LONG, |ledger| ledger.missing > 80);
     cluster.stop();
     cluster.until_condition("Stopped", "True", "Requested", LONG);
     assert_eq!(claims(&cluster).len(), 2, "volumes stay");

@@ -7,6 +7,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::campaign::size;
 
 use crate::kube::{Kube, until};
 
@@ -57,14 +58,15 @@ impl Login<'_> {
 
 impl Default for Options<'_> {
     fn default() -> Self {
-        Options { name: "load", client: "5.3.3", rate: 200, node: 3, login: None }
+        Options { name: "load", client: "5.3.3", rate: size(100, 200), node: 3, login: None }
     }
 }
 
 impl Options<'_> {
-    /// For scenarios that run side by side: their sends would otherwise take half of the CPU time.
+    /// For scenarios that run side by side. The client and the unoptimised brokers spend about 5 ms of CPU time on each
+    /// message, so the rate decides what a scenario costs while it waits.
     pub fn light() -> Self {
-        Options { rate: 50, ..Options::default() }
+        Options { rate: size(20, 50), ..Options::default() }
     }
 }
 

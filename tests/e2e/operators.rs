@@ -15,7 +15,7 @@ const SECOND: &str = "second-operator";
 /// back.
 pub fn two(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest::named("twice");
-    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
     let second = Second::install(kube, namespace);
     let note = until("the second operator reports that it ignores the cluster", LONG, || {
         let events = kube.list(&format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"));

@@ -47,7 +47,7 @@ pub fn restore(kube: &Kube, namespace: &str) -> String {
         &Options { login: Some(login), ..Options::light() },
     );
     load.pause_consumer();
-    load.until("messages wait for their consumer", LONG, |ledger| ledger.missing > 200);
+    load.until("messages wait for their consumer", LONG, |ledger| ledger.missing > 80);
 
     let mut saved: Value =
         serde_json::from_str(&kube.ctl(&format!("get {KINDS} -n {namespace} -o json"))).expect("JSON");

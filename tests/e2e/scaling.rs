@@ -11,6 +11,8 @@ use crate::say;
 
 /// Two route refreshes of a client plus a margin. The default of 60 s would only slow the scenario down.
 const MIN_DRAIN: Duration = Duration::from_secs(35);
+/// In this many sends, the load uses every writable queue: four threads each take twelve queues in turn.
+const FULL_TURN: u64 = 48;
 
 /// Scales from 1 to 3 to 2 groups, cancelling one scale-in on the way. No send may fail, no message may be lost, and
 /// the removed group must wait for its consumers.
@@ -92,9 +94,12 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
 /// Waits until a broker stops acknowledging sends, and returns its total.
 fn wait_until_idle(load: &crate::load::Load, broker: &str) -> u64 {
     until(&format!("producers leave {broker}"), LONG, || {
-        let before = load.status().acknowledged_by(broker);
-        std::thread::sleep(Duration::from_secs(2));
-        let after = load.status().acknowledged_by(broker);
+        let first = load.status();
+        let last =
+            load.until("sends continue", LONG, |now| now.acknowledged > first.acknowledged + FULL_TURN);
+
+        let before = first.acknowledged_by(broker);
+        let after = last.acknowledged_by(broker);
         if before == after { Ok(after) } else { Err(format!("{} more messages", after - before)) }
     })
 }
