@@ -33,6 +33,7 @@ mod ordered;
 mod orphans;
 mod production;
 mod proxy;
+mod queue;
 mod refusals;
 mod restore;
 mod rolling;
@@ -46,48 +47,46 @@ mod volumes;
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use kube::Kube;
+use queue::Queue;
 use testkit::timed::is_timed;
 
 /// An end-to-end test scenario.
 struct Scenario {
     name: &'static str,
-    /// Scenarios of one round run concurrently, longest first. Those that disrupt the whole Kubernetes cluster get
-    /// their own round.
+    /// Scenarios of one round run concurrently, longest first; see [`Queue`]. Those that disrupt the whole Kubernetes
+    /// cluster get their own round.
     round: u32,
     /// Runs in the given namespace and returns a summary. Panics on failure.
     run: fn(&Kube, &str) -> String,
 }
 
-/// Three scenarios keep two cores busy. With more, sends hit the clients' default timeout.
-const MAX_CONCURRENCY: usize = 3;
-
 const SCENARIOS: &[Scenario] = &[
     Scenario { name: "examples", round: 1, run: examples::checks },
+    Scenario { name: "container", round: 1, run: container::container },
+    Scenario { name: "proxy", round: 1, run: proxy::proxy },
+    Scenario { name: "documents", round: 1, run: documents::documents },
+    Scenario { name: "refusals", round: 1, run: refusals::refusals },
+    Scenario { name: "addresses", round: 1, run: addresses::addresses },
+    Scenario { name: "helm", round: 1, run: helm::wait },
+    Scenario { name: "ready", round: 1, run: examples::ready },
+    Scenario { name: "gateway", round: 1, run: gateway::gateway },
+    Scenario { name: "rules", round: 1, run: rules::rules },
+    Scenario { name: "leftovers", round: 1, run: leftovers::leftovers },
+    Scenario { name: "tools", round: 1, run: tools::tools },
     Scenario { name: "rolling", round: 1, run: rolling::rolling },
     Scenario { name: "scaling", round: 1, run: scaling::groups },
-    Scenario { name: "admission", round: 1, run: admission::admission },
-    Scenario { name: "restore", round: 1, run: restore::restore },
-    Scenario { name: "access", round: 1, run: access::access },
     Scenario { name: "volumes", round: 1, run: volumes::volumes },
+    Scenario { name: "access", round: 1, run: access::access },
+    Scenario { name: "admission", round: 1, run: admission::admission },
     Scenario { name: "lifecycle", round: 1, run: lifecycle::lifecycle },
-    Scenario { name: "refusals", round: 1, run: refusals::refusals },
-    Scenario { name: "proxy", round: 1, run: proxy::proxy },
+    Scenario { name: "restore", round: 1, run: restore::restore },
     Scenario { name: "children", round: 1, run: children::children },
-    Scenario { name: "documents", round: 1, run: documents::documents },
     Scenario { name: "orphans", round: 1, run: orphans::orphans },
-    Scenario { name: "helm", round: 1, run: helm::wait },
     Scenario { name: "migration", round: 1, run: failover::migration },
-    Scenario { name: "gateway", round: 1, run: gateway::gateway },
-    Scenario { name: "container", round: 1, run: container::container },
-    Scenario { name: "addresses", round: 1, run: addresses::addresses },
-    Scenario { name: "leftovers", round: 1, run: leftovers::leftovers },
-    Scenario { name: "rules", round: 1, run: rules::rules },
-    Scenario { name: "ready", round: 1, run: examples::ready },
-    Scenario { name: "tools", round: 1, run: tools::tools },
     Scenario { name: "kills", round: 2, run: kills::kills },
     Scenario { name: "archive", round: 3, run: archive::archive },
     Scenario { name: "operators", round: 3, run: operators::two },
@@ -161,14 +160,20 @@ fn main() -> ExitCode {
     if passed && !outcomes.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_concurrently(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario> + Send) -> Vec<Outcome> {
-    let left = Mutex::new(scenarios);
-    let next = || left.lock().unwrap_or_else(|e| e.into_inner()).next();
+fn run_concurrently(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario>) -> Vec<Outcome> {
+    let queue = Queue::new(scenarios.collect());
+    let lane = || {
+        let mut outcomes = Vec::new();
+        while let Some(scenario) = queue.start_next() {
+            outcomes.push(run_scenario(kube, scenario));
+            queue.finish(scenario);
+        }
+        outcomes
+    };
+
+    let count = if is_timed() { 1 } else { queue::LANES };
     std::thread::scope(|scope| {
-        let lane =
-            || std::iter::from_fn(next).map(|scenario| run_scenario(kube, scenario)).collect::<Vec<_>>();
-        let lanes: Vec<_> =
-            (0..if is_timed() { 1 } else { MAX_CONCURRENCY }).map(|_| scope.spawn(lane)).collect();
+        let lanes = Vec::from_iter((0..count).map(|_| scope.spawn(lane)));
         lanes.into_iter().flat_map(|lane| lane.join().expect("a scenario's panic is caught")).collect()
     })
 }
