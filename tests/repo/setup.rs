@@ -54,9 +54,12 @@ impl Machine {
 
 #[test]
 fn missing_packages_are_installed_together_and_named_on_failure() {
-    let machine = Machine::without(&["npm", "chromium", "javac"]);
+    let machine = Machine::without(&["npm", "chromium", "chromium-headless-shell", "javac"]);
+    let is_debian = fs::read_to_string("/etc/os-release").unwrap().lines().any(|line| line == "ID=debian");
+    let chromium = if is_debian { "chromium-headless-shell" } else { "chromium" };
+
     let errors = machine.fails("setup", &["compat"]);
-    let install = "install -y --no-install-recommends npm default-jdk-headless chromium";
+    let install = format!("install -y --no-install-recommends npm default-jdk-headless {chromium}");
     let calls = fs::read_to_string(machine.0.path().join("cache/apt-get")).unwrap();
     assert_eq!(calls, format!("update\n{install}\n"));
     let expected = format!(
