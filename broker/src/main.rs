@@ -132,7 +132,7 @@ fn load(server: &ServerArguments) -> anyhow::Result<Given> {
     if let (Ok(namespace), Ok(name)) = (std::env::var("POD_NAMESPACE"), std::env::var("POD_NAME")) {
         given.set_default(key::podName.name, format!("{namespace}/{name}"));
     }
-    // Tokio's own variable was the only way to set the number in brokers without `workerThreads`.
+    // Tokio's own variable is the default of `workerThreads`.
     if let Ok(threads) = std::env::var("TOKIO_WORKER_THREADS") {
         given.set_default(key::workerThreads.name, threads);
     }

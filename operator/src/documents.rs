@@ -181,8 +181,10 @@ impl DocumentReconciler {
         let config =
             config.and_then(|config| serde_json::from_value(config.value.to_value()["data"].take()).ok());
 
-        let pods = addresses.pods.values().map(|pod| &pod.value.observed);
-        let is_too_old = planner::old_version::find(&addresses.cluster, pods).is_some();
+        let name_servers =
+            observer.caches.children_of(Kind::StatefulSet).get(key, &addresses.names().name_servers());
+        let name_servers = name_servers.map(|entry| entry.value.to_value());
+        let is_too_old = planner::old_version::find(&addresses.cluster, name_servers.as_ref()).is_some();
 
         let snapshot = ClusterSnapshot {
             uid: addresses.cluster.uid.clone(),

@@ -47,7 +47,9 @@ pub fn upgrade(kube: &Kube, namespace: &str) -> String {
     say!("upgrade", "the cluster is upgraded");
 
     set_version(&cluster, RELEASE);
+    let pods = cluster.identities("");
     roll_back_the_operator(kube, namespace);
+    assert_eq!(cluster.identities(""), pods, "neither operator restarts a pod of the loaded cluster");
     let ledger = load.verify();
     assert_eq!(ledger.failed, 0, "sends failed: {:?}", ledger.failures);
 

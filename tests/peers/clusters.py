@@ -175,7 +175,6 @@ class GantryCluster(Cluster):
                 "replicasPerGroup": REPLICAS, "minInSyncReplicas": MIN_IN_SYNC})
         self.until("the controllers", self.initialize_controllers)
 
-        # A version without the setting workerThreads reads Tokio's variable.
         workers = ["env", f"GANTRY_WORKER_THREADS={WORKERS}"]
         for member in range(REPLICAS):
             self.start_broker([*workers, *self.server("broker", self.settings(member) | {"brokerId": member})])

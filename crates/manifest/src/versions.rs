@@ -57,9 +57,9 @@ pub fn is_too_old(version: &str) -> bool {
 /// Returns the message for a cluster that runs a version which [is too old](is_too_old).
 pub fn runs_too_old(version: &str) -> String {
     format!(
-        "the cluster runs version {version}, and this operator supports {OLDEST_SUPPORTED} and later; install operator \
-         {OLDEST_SUPPORTED}, set spec.version to {OLDEST_SUPPORTED}, wait until status.version shows it, and then upgrade \
-         the operator"
+        "the cluster runs version {version}, and this operator supports {OLDEST_SUPPORTED} and later; upgrade the \
+         running cluster to {OLDEST_SUPPORTED} one minor version at a time, each with that version's operator, wait until \
+         status.version shows it, and then upgrade the operator"
     )
 }
 

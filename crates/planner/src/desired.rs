@@ -10,7 +10,7 @@ use manifest::versions::is_version;
 use manifest::{Effective, Validated, resolve};
 
 use crate::access::Record;
-use crate::labels::{FINALIZER, Part, VERSION};
+use crate::labels::{FINALIZER, Part};
 use crate::names::{INTERNAL, Names};
 use crate::object::{Kind, ObjectRef};
 use crate::observed::Observed;
@@ -179,12 +179,10 @@ fn pinned_version(observed: &Observed, names: &Names) -> Option<String> {
     let labelled = [(Kind::StatefulSet, names.name_servers()), (Kind::Secret, names.internal_secret())];
     let objects =
         labelled.into_iter().filter_map(|(kind, name)| observed.objects.get(&ObjectRef::new(kind, name)));
-    let labels = objects
-        .filter(|object| !object.foreign)
-        .map(|object| object.json["metadata"]["labels"][VERSION].as_str());
+    let labels =
+        objects.filter(|object| !object.foreign).map(|object| crate::labels::version_of(&object.json));
 
     let candidates =
-        labels.chain([observed.cluster.status.version.as_deref(), Some(observed.operator.version.as_str())]);
-    // Labels have `_` for the `+` of `+build`.
-    candidates.flatten().map(|version| version.replace('_', "+")).find(|version| is_version(version))
+        labels.chain([observed.cluster.status.version.clone(), Some(observed.operator.version.clone())]);
+    candidates.flatten().find(|version| is_version(version))
 }

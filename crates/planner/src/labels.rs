@@ -170,3 +170,9 @@ pub(crate) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
 pub(crate) fn group_of(object: &Value) -> Option<u32> {
     object["metadata"]["labels"][GROUP].as_str()?.parse().ok()
 }
+
+/// Returns the version in an object's label.
+pub(crate) fn version_of(object: &serde_json::Value) -> Option<String> {
+    // Labels have `_` for the `+` of `+build`.
+    object["metadata"]["labels"][VERSION].as_str().map(|label| label.replace('_', "+"))
+}

@@ -2,22 +2,16 @@
 //! restart the pods, with settings that their servers do not know.
 
 use manifest::versions::is_too_old;
+use serde_json::Value;
 
-use crate::access::is_server;
-use crate::labels::VERSION;
-use crate::observed::{ObservedCluster, ObservedPod};
+use crate::labels;
+use crate::observed::ObservedCluster;
 
 /// Returns the unsupported version that a cluster runs, if any. The operator must then leave the cluster unchanged.
 ///
-/// The status covers a stopped cluster. The pods cover an unfinished rollback, and a status that a restore has lost.
-pub fn find<'a>(
-    cluster: &ObservedCluster,
-    pods: impl IntoIterator<Item = &'a ObservedPod>,
-) -> Option<String> {
-    // A pod on a lost node can stay terminating long after the upgrade.
-    let servers = pods.into_iter().filter(|pod| is_server(pod) && !pod.terminating);
-    // Labels have `_` for the `+` of `+build`.
-    let of_pods = servers.filter_map(|pod| pod.labels.get(VERSION)).map(|label| label.replace('_', "+"));
-
-    cluster.status.version.clone().into_iter().chain(of_pods).find(|version| is_too_old(version))
+/// The status covers an unfinished upgrade. The name servers' StatefulSet covers an unfinished rollback, and a status that
+/// a restore has lost. Pods are no evidence: a pod template can set their label, and an evicted pod stays for ever.
+pub fn find(cluster: &ObservedCluster, name_servers: Option<&Value>) -> Option<String> {
+    let recorded = [cluster.status.version.clone(), name_servers.and_then(labels::version_of)];
+    recorded.into_iter().flatten().find(|version| is_too_old(version))
 }

@@ -103,7 +103,7 @@ fn replace_gantry(
     run: &mut Run<'_, Local>,
     step: &'static str,
     environment: Environment<'_>,
-    groups: u32,
+    groups: usize,
 ) -> Result<(), String> {
     run.begin(step, Expected::NO_MOVE);
     run.platform.cluster.restart(true, environment);

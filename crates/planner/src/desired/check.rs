@@ -8,7 +8,7 @@ use crate::desired::Desired;
 use crate::desired::topology::VolumeTemplate;
 use crate::labels::{ADOPT, CLUSTER_UID};
 use crate::names::format_groups;
-use crate::object::Kind;
+use crate::object::{Kind, ObjectRef};
 use crate::observed::ObservedPvc;
 use crate::observed::members::{ObservedGroup, ObservedMembers, child};
 use crate::old_version;
@@ -45,7 +45,10 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
 /// labels in its stored state say.
 pub(crate) fn runs_old_version(desired: &Desired) -> Option<Waiting> {
     let observed = desired.observed;
-    let version = old_version::find(&observed.cluster, &observed.pods).filter(|_| !observed.is_local)?;
+    let name_servers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, desired.names.name_servers()));
+    let name_servers = name_servers.filter(|object| !object.foreign).map(|object| &object.json);
+
+    let version = old_version::find(&observed.cluster, name_servers).filter(|_| !observed.is_local)?;
     Some(Waiting::blocked("UnsupportedVersionJump", runs_too_old(&version)))
 }
 

@@ -1043,8 +1043,8 @@ pub const MANUAL: &[Reason] = &[
         "The manifest requests a version that is too far from the running one, or an earlier version that lacks a \
          feature which the brokers use. Or the cluster runs or requests a version that is too old for the operator.",
         "Change one minor version at a time. For a rollback, the message names the feature and how to stop using it; \
-         see [roll back](operate/upgrade.md#roll-back). For a cluster that is too old, first install the operator that \
-         the message names; see [versions](operate/upgrade.md#versions).",
+         see [roll back](operate/upgrade.md#roll-back). Upgrade a cluster that is too old with the operators of the \
+         versions between; see [versions](operate/upgrade.md#versions).",
     ),
     entry(
         "Upgrading",

@@ -329,12 +329,12 @@ mod tests {
 
     #[test]
     fn typed_form_and_text_give_the_same_reasons() {
-        let mut stats = BTreeMap::from(Warning::to_stats(&all()).map(|(key, value)| (key.to_owned(), value)));
+        let stats = BTreeMap::from(Warning::to_stats(&all()).map(|(key, value)| (key.to_owned(), value)));
         assert_eq!(Warning::from_stats(&stats), all());
 
-        stats.remove("warnings");
         let untyped = |warning: &Warning| other(json!(warning)["reason"].as_str().unwrap(), &warning.text());
-        assert_eq!(Warning::from_stats(&stats), Vec::from_iter(all().iter().map(untyped)));
+        let parsed = crate::reasons::parse_warnings(&stats["attention"]);
+        assert_eq!(parsed, Vec::from_iter(all().iter().map(untyped)));
     }
 
     #[test]

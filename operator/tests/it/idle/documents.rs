@@ -40,3 +40,37 @@ async fn missing_kinds_are_ignored_and_document_without_a_cluster_is_written_onc
     until(&|| topic()["metadata"]["finalizers"] == json!([])).await;
     assert_eq!(tally(&store.lock().requests)["PUT rocketmqtopics"], 2);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_documents_of_a_cluster_of_an_old_version_are_not_written() {
+    let (address, store) = start_kubernetes().await;
+    let create_topic = |name: &str, cluster: &str| {
+        let spec = json!({ "clusterRef": { "name": cluster }, "reclaimPolicy": "Delete" });
+        store.lock().put(&path("rocketmqtopics", name), object("RocketMQTopic", name, spec));
+    };
+    let is_written = |name: &str| {
+        let topic = store.lock().objects[&path("rocketmqtopics", name)].clone();
+        !topic["status"].is_null() || !topic["metadata"]["finalizers"].is_null()
+    };
+    for (name, version) in [("old", "0.2.9"), ("current", "0.3.0")] {
+        let spec = json!({ "version": version, "brokers": { "storage": { "size": "10Gi" } } });
+        let mut cluster = object(manifest::KIND, name, spec);
+        cluster["status"] = json!({ "version": version });
+        store.lock().put(&path("rocketmqclusters", name), cluster);
+    }
+    create_topic("of-old", "old");
+    let dir = tempfile::tempdir().unwrap();
+    let operator = Operator::start(dir.path(), address).await;
+
+    // The second reconcile of the current cluster begins after the first one of the old cluster was due.
+    for name in ["first", "second"] {
+        create_topic(name, "current");
+        let deadline = Instant::now() + CREATION_TIMEOUT;
+        while !is_written(name) {
+            assert!(Instant::now() < deadline, "{}", operator.log());
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    assert!(!is_written("of-old"));
+}

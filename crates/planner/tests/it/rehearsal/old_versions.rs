@@ -11,8 +11,9 @@ use serde_json::json;
 use super::{manifest, now};
 
 const OLD: &str = "0.2.9";
-const RUNS_OLD: &str = "the cluster runs version 0.2.9, and this operator supports 0.3.0 and later; install operator 0.3.0, \
-                        set spec.version to 0.3.0, wait until status.version shows it, and then upgrade the operator";
+const RUNS_OLD: &str = "the cluster runs version 0.2.9, and this operator supports 0.3.0 and later; upgrade the running \
+                        cluster to 0.3.0 one minor version at a time, each with that version's operator, wait until \
+                        status.version shows it, and then upgrade the operator";
 const ASKS_FOR_OLD: &str =
     "spec.version: \"0.2.9\": the operator supports 0.3.0 and later; set it to 0.3.0 or later";
 
@@ -24,11 +25,11 @@ fn damaged() -> Observed {
     observed
 }
 
-fn with_old_pods(count: usize, recorded: Option<&str>) -> Observed {
+fn with_versions(labelled: &str, recorded: Option<&str>) -> Observed {
     let mut observed = damaged();
     observed.cluster.status.version = recorded.map(str::to_owned);
-    for pod in observed.pods.iter_mut().take(count) {
-        pod.labels.insert(VERSION.to_owned(), OLD.to_owned());
+    for object in observed.objects.values_mut() {
+        object.json["metadata"]["labels"][VERSION] = json!(labelled);
     }
     observed
 }
@@ -42,7 +43,7 @@ fn assert_rejected(plan: &Plan, message: &str) {
 
 #[test]
 fn an_old_cluster_is_left_untouched_whatever_its_manifest_asks_for() {
-    let observed = with_old_pods(usize::MAX, Some(OLD));
+    let observed = with_versions(OLD, Some(OLD));
     for field in [
         ("version", json!(OLD)),
         ("version", json!("0.3.0")),
@@ -57,21 +58,23 @@ fn an_old_cluster_is_left_untouched_whatever_its_manifest_asks_for() {
 }
 
 #[test]
-fn one_old_pod_or_the_status_alone_shows_an_old_cluster() {
-    let unfinished_rollback = with_old_pods(1, Some("0.3.0"));
-    let lost_status = with_old_pods(usize::MAX, None);
-    let mut stopped = with_old_pods(0, Some(OLD));
-    stopped.pods.clear();
+fn the_labels_or_the_status_alone_show_an_old_cluster() {
+    let unfinished_rollback = with_versions(OLD, Some("0.3.0"));
+    let lost_status = with_versions(OLD, None);
+    let unfinished_upgrade = with_versions("0.3.0", Some(OLD));
 
-    for observed in [unfinished_rollback, lost_status, stopped] {
+    for observed in [unfinished_rollback, lost_status, unfinished_upgrade] {
         assert_rejected(&plan(&manifest(&[]), &observed, now()), RUNS_OLD);
     }
 }
 
+/// A pod template can set the label, and an evicted pod keeps the one that it had before an upgrade.
 #[test]
-fn an_old_pod_that_cannot_terminate_does_not_hold_an_upgraded_cluster() {
-    let mut observed = with_old_pods(1, Some("0.3.0"));
-    observed.pods[0].terminating = true;
+fn old_labels_on_pods_do_not_hold_a_current_cluster() {
+    let mut observed = damaged();
+    for pod in &mut observed.pods {
+        pod.labels.insert(VERSION.to_owned(), OLD.to_owned());
+    }
 
     assert!(!plan(&manifest(&[]), &observed, now()).rejected);
 }
@@ -90,7 +93,7 @@ fn an_old_version_is_rejected_for_a_rollback_and_for_a_new_cluster() {
 
 #[test]
 fn an_old_cluster_can_be_deleted() {
-    let mut old = with_old_pods(usize::MAX, Some(OLD));
+    let mut old = with_versions(OLD, Some(OLD));
     let mut current = damaged();
     old.cluster.deleting = true;
     current.cluster.deleting = true;
