@@ -1,13 +1,14 @@
 //! Detects a stalled or failing disk. Takes no store lock, so it keeps working while the disk hangs.
 
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, TryRecvError};
 use std::sync::{Arc, LazyLock};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use daemon::health::Health;
 use parking_lot::Mutex;
 use protocol::bodies::failover::Policy;
 use protocol::reasons::Warning;
-use remoting::ticks;
 use store::disk::real::ACTIVITY;
 use store::disk::watch::{Activity, DiskHealth, Observer};
 use tracing::{error, info};
@@ -53,7 +54,7 @@ pub fn fault(replica: &Replica) -> Option<Fault> {
 /// Reports disk faults to the controllers and the liveness probe. Runs until dropped.
 pub async fn watch(broker: Arc<Broker>, health: Health) {
     let mut last = None;
-    let check = || {
+    let check = move || {
         let is_dead = condition().stalled >= MAX_STALL;
         health.set_failure(is_dead.then(|| Fault::Stalled(MAX_STALL).to_string()));
 
@@ -68,23 +69,57 @@ pub async fn watch(broker: Arc<Broker>, health: Health) {
         now
     };
 
-    check_while_used(&ACTIVITY, check).await;
+    let _watcher = Watcher::start(&ACTIVITY, CHECK_INTERVAL, check);
+    std::future::pending().await
 }
 
-/// Repeats `check`, except while the disk has no fault and no operation.
-async fn check_while_used(activity: &Activity, mut check: impl FnMut() -> Option<Fault>) {
+/// The thread that checks the disk, because an operation that hangs also blocks a worker of the runtime. Dropping it
+/// stops the thread.
+struct Watcher(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl Watcher {
+    fn start(
+        activity: &'static Activity,
+        interval: Duration,
+        check: impl FnMut() -> Option<Fault> + Send + 'static,
+    ) -> Watcher {
+        let (running, stopped) = mpsc::channel();
+        let run = move || check_while_used(activity, interval, &stopped, check);
+        let thread = thread::Builder::new().name("disk-health".to_owned()).spawn(run);
+        Watcher(Some((running, thread.expect("a broker that starts can create a thread"))))
+    }
+}
+
+impl Drop for Watcher {
+    fn drop(&mut self) {
+        let (running, thread) = self.0.take().expect("only `drop` takes the thread");
+        drop(running);
+        thread.thread().unpark();
+        // Fails only on a panic, which is already reported.
+        let _ = thread.join();
+    }
+}
+
+/// Repeats `check`, except while the disk has no fault and no operation. Returns when `stopped` loses its sender.
+fn check_while_used(
+    activity: &Activity,
+    interval: Duration,
+    stopped: &Receiver<()>,
+    mut check: impl FnMut() -> Option<Fault>,
+) {
     loop {
-        let next_operation = activity.next_operation();
-        if check().is_none()
-            && let Some(next_operation) = next_operation
-        {
-            next_operation.await;
+        let is_idle = activity.unpark_on_next_operation();
+        // The wait below also parks, so it may have taken the signal to stop.
+        if check().is_none() && is_idle && stopped.try_recv() == Err(TryRecvError::Empty) {
+            thread::park();
             // A stall is measured from the first check that sees the operation.
             check();
         }
 
-        // Also limits how often a busy disk wakes this task.
-        ticks::next(CHECK_INTERVAL).await;
+        // Also limits how often a busy disk wakes this thread.
+        if stopped.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
     }
 }
 
@@ -95,55 +130,51 @@ fn condition() -> DiskHealth {
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
-    use std::pin::pin;
-
-    use tokio::time::timeout;
-
     use super::*;
 
-    const MINUTE: Duration = Duration::from_secs(60);
+    const INTERVAL: Duration = Duration::from_millis(1);
+    const DEADLINE: Duration = Duration::from_secs(60);
 
-    #[tokio::test(start_paused = true)]
-    async fn a_disk_is_checked_only_after_an_operation_and_during_a_fault() {
-        let activity = Activity::new();
-        let fault = Cell::new(None);
-        let checks = Cell::new(0);
-        let mut watch = pin!(check_while_used(&activity, || {
-            checks.set(checks.get() + 1);
-            fault.get()
-        }));
-        let mut checks_in = async |time| {
-            timeout(time, &mut watch).await.unwrap_err();
-            checks.take()
+    /// Returns a watcher whose checks find `fault`, and a receiver of one message per check.
+    fn watcher(activity: &'static Activity, fault: Option<Fault>) -> (Watcher, Receiver<()>) {
+        let (checked, checks) = mpsc::channel();
+        let check = move || {
+            let _ = checked.send(());
+            fault
         };
+        (Watcher::start(activity, INTERVAL, check), checks)
+    }
 
-        assert_eq!(checks_in(MINUTE).await, 1);
-        assert_eq!(checks_in(MINUTE).await, 0);
-
-        activity.run(|| ());
-        assert_eq!(checks_in(Duration::ZERO).await, 1);
-        assert_eq!(checks_in(MINUTE).await, 1);
-
-        activity.run(|| fault.set(Some(Fault::Failing)));
-        assert!(checks_in(MINUTE).await >= 600);
-
-        fault.set(None);
-        assert_eq!(checks_in(MINUTE).await, 1);
+    fn await_checks(checks: &Receiver<()>, count: usize) {
+        (0..count).for_each(|_| checks.recv_timeout(DEADLINE).unwrap());
     }
 
     #[test]
-    fn checks_continue_while_an_operation_hangs() {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let activity = Activity::new();
-        let mut checks = 0;
-        let watch = check_while_used(&activity, || {
-            checks += 1;
-            None
-        });
+    fn an_idle_disk_is_checked_only_after_an_operation() {
+        static ACTIVITY: Activity = Activity::new();
+        let (_watcher, checks) = watcher(&ACTIVITY, None);
+        await_checks(&checks, 1);
+        assert_eq!(checks.recv_timeout(50 * INTERVAL), Err(RecvTimeoutError::Timeout));
 
-        activity.run(|| runtime.unwrap().block_on(async { timeout(MINUTE, watch).await.unwrap_err() }));
+        ACTIVITY.run(|| ());
 
-        assert!(checks >= 600, "{checks}");
+        await_checks(&checks, 2);
+    }
+
+    #[test]
+    fn checks_continue_during_a_fault() {
+        static ACTIVITY: Activity = Activity::new();
+        let (_watcher, checks) = watcher(&ACTIVITY, Some(Fault::Failing));
+
+        await_checks(&checks, 10);
+    }
+
+    #[tokio::test]
+    async fn checks_continue_while_an_operation_blocks_the_runtime() {
+        static ACTIVITY: Activity = Activity::new();
+        let (_watcher, checks) = watcher(&ACTIVITY, None);
+        await_checks(&checks, 1);
+
+        ACTIVITY.run(|| await_checks(&checks, 10));
     }
 }

@@ -25,6 +25,7 @@ const CHECKED_IN_PLACE: &[&str] = &[
     "broker/src/archive/master.rs",
     "broker/src/archive/serving.rs",
     "broker/src/archive/standby.rs",
+    "broker/src/disk_health.rs",
     "broker/src/name_servers.rs",
     "cli/local/src/cluster.rs",
     "cli/local/src/console.rs",

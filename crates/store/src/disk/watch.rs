@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use tokio::sync::Notify;
-use tokio::sync::futures::Notified;
+use parking_lot::Mutex;
 
 /// How long the disk is reported as failing after a failed write.
 const FAILURE_WINDOW: Duration = Duration::from_secs(10);
@@ -18,9 +18,9 @@ pub struct Activity {
     generation: AtomicUsize,
     in_progress: [AtomicUsize; 2],
     failures: AtomicU64,
-    /// Whether the next operation must notify `begun`.
+    /// Whether the next operation must unpark `waiting`.
     is_awaited: AtomicBool,
-    begun: Notify,
+    waiting: Mutex<Vec<Thread>>,
 }
 
 impl Activity {
@@ -31,17 +31,24 @@ impl Activity {
             in_progress: [AtomicUsize::new(0), AtomicUsize::new(0)],
             failures: AtomicU64::new(0),
             is_awaited: AtomicBool::new(false),
-            begun: Notify::const_new(),
+            waiting: Mutex::new(Vec::new()),
         }
     }
 
-    /// Returns a future that completes when the next operation begins, or `None` while one is in progress. Until it
-    /// completes, no stall or failure can be added to what a poll after this call has found.
-    pub fn next_operation(&self) -> Option<Notified<'_>> {
-        let begun = self.begun.notified();
+    /// Makes the next operation unpark the calling thread, and returns whether none is in progress. If none is, no stall
+    /// or failure can be added to what a poll after this call has found, until the thread is unparked.
+    ///
+    /// A task cannot wait instead: Tokio would queue it behind the operation that woke it, on the same worker.
+    pub fn unpark_on_next_operation(&self) -> bool {
+        let this = thread::current();
+        let mut waiting = self.waiting.lock();
+        if waiting.iter().all(|other| other.id() != this.id()) {
+            waiting.push(this);
+        }
+
         // `run` accesses the two values in the opposite order, so at least one side sees the other's write.
         self.is_awaited.store(true, SeqCst);
-        self.in_progress.iter().all(|count| count.load(SeqCst) == 0).then_some(begun)
+        self.in_progress.iter().all(|count| count.load(SeqCst) == 0)
     }
 
     /// Runs an operation that may hang.
@@ -73,8 +80,9 @@ impl Activity {
 
     #[cold]
     fn notify(&self) {
+        let mut waiting = self.waiting.lock();
         self.is_awaited.store(false, SeqCst);
-        self.begun.notify_waiters();
+        waiting.drain(..).for_each(|thread| thread.unpark());
     }
 }
 
