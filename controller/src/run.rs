@@ -15,6 +15,7 @@ use daemon::tls::{self, Port, Tls};
 use futures_util::future::BoxFuture;
 use remoting::Limits;
 use tokio::net::TcpListener;
+use tokio::sync::oneshot;
 use tracing::info;
 
 use crate::config::Config;
@@ -165,7 +166,6 @@ async fn run_background(
     shutdown: &Shutdown,
     close: &Shutdown,
 ) -> String {
-    let node = &controller.node;
     let safe_to_stop = async {
         shutdown.wait().await;
         controller.wait_until_safe_to_stop().await;
@@ -180,14 +180,23 @@ async fn run_background(
     let member = controller.clone();
     background.spawn("raft-membership", async move { peers::reconcile_membership(&member.node).await });
 
+    let (report_failure, failure) = oneshot::channel();
+    let observed = controller.clone();
+    background.spawn("raft-failure", async move {
+        // The receiver is gone only if the controller is stopping anyway.
+        let _ = report_failure.send(observed.node.failed().await);
+        pending().await
+    });
+
     tokio::select! {
         biased;
-        () = safe_to_stop => health.set_not_ready("stopping"),
-        why = node.failed() => return why,
+        () = safe_to_stop => {}
+        Ok(why) = failure => return why,
     }
 
     // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
     background.shutdown().await;
+    health.set_not_ready("stopping");
     close.trigger();
     pending().await
 }

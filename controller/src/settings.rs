@@ -68,7 +68,7 @@ impl Settings {
         }
 
         // Errors are logged by `watch`, which polls again immediately.
-        let _ = (settings.reload_token().await, settings.reload_live_file().await);
+        settings.reload_own_files().await;
         Ok(settings)
     }
 
@@ -151,29 +151,32 @@ impl Settings {
     async fn watch_own_files(self: Arc<Self>) {
         let mut logged = Vec::new();
         loop {
-            let results = [self.reload_token().await, self.reload_live_file().await];
-            let problems: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+            let problems = self.reload_own_files().await;
             problems.iter().filter(|why| !logged.contains(*why)).for_each(|why| warn!("{why}"));
             logged = problems;
             ticks::next(POLL_INTERVAL).await;
         }
     }
 
-    async fn reload_token(&self) -> Result<(), String> {
+    /// Returns the problems of the files. One call reads both, because each call wakes two threads.
+    async fn reload_own_files(self: &Arc<Self>) -> Vec<String> {
+        let settings = self.clone();
+        let reload =
+            tokio::task::spawn_blocking(move || [settings.reload_token(), settings.reload_live_file()]);
+        // Fails only on a panic, which is already reported.
+        reload.await.into_iter().flatten().filter_map(Result::err).collect()
+    }
+
+    fn reload_token(&self) -> Result<(), String> {
         let Some(file) = &self.config.token_file else { return Ok(()) };
-        let token =
-            read_token(file).await.map_err(|e| format!("read adminTokenFile={}: {e}", file.display()))?;
+        let token = read_token(file).map_err(|e| format!("read adminTokenFile={}: {e}", file.display()))?;
         *self.token.write() = Some(String::from_utf8_lossy(&token).into_owned());
         Ok(())
     }
 
-    async fn reload_live_file(self: &Arc<Self>) -> Result<(), String> {
+    fn reload_live_file(&self) -> Result<(), String> {
         let Some(file) = &self.file else { return Ok(()) };
-        let settings = self.clone();
-        let path = file.clone();
-        let applied =
-            tokio::task::spawn_blocking(move || settings.apply(&read(&path).map_err(|e| e.to_string())?));
-        let applied = applied.await.unwrap_or_else(|e| Err(e.to_string()));
+        let applied = read(file).map_err(|e| e.to_string()).and_then(|text| self.apply(&text));
         applied.map(drop).map_err(|why| format!("live file {} is not used: {why}", file.display()))
     }
 }

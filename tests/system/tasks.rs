@@ -123,7 +123,10 @@ fn failure_is_logged_as_json_and_with_logging_off() {
 
 #[test]
 fn failed_task_stops_the_controller() {
-    assert_supervised(Host::controller, &["leader", "raft-membership", "settings-files", "client-port"]);
+    assert_supervised(
+        Host::controller,
+        &["leader", "raft-membership", "raft-failure", "settings-files", "client-port"],
+    );
 }
 
 #[test]

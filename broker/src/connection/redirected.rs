@@ -18,8 +18,6 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remoting::ticks;
-
 use super::moves::MOVE_TOKEN;
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
@@ -50,7 +48,7 @@ pub struct Review {
 pub async fn run(broker: Arc<Broker>) {
     let mut was_master_at = Instant::now();
     for turn in 0.. {
-        ticks::next(INTERVAL).await;
+        tokio::time::sleep(INTERVAL).await;
         if broker.role.is_master() {
             was_master_at = Instant::now();
         }

@@ -9,6 +9,7 @@ use client::replica;
 use futures::future::join_all;
 use protocol::bodies::subscriptions::{StartTime, SubscriptionCursor, SubscriptionPage};
 use protocol::names::is_system_group;
+use remoting::ticks;
 use tokio::time::sleep;
 use tracing::debug;
 
@@ -70,7 +71,7 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         let ended = Instant::now();
         sleep(SHORT_INTERVAL).await;
         while !is_waiting && ended.elapsed() < INTERVAL && catalog.topics.generation() == topics {
-            sleep(SHORT_INTERVAL).await;
+            ticks::next(SHORT_INTERVAL).await;
         }
     }
 }

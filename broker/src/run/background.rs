@@ -106,7 +106,7 @@ fn readiness(role: Role<'_>) -> Result<(), String> {
 
 async fn persist_offsets(broker: Arc<Broker>) {
     loop {
-        tokio::time::sleep(broker.config.offset_interval).await;
+        ticks::next(broker.config.offset_interval).await;
         let work = broker.clone();
         let persist = move || {
             injection_point("offset-write");
@@ -129,7 +129,7 @@ async fn record_features(broker: Arc<Broker>) {
 /// Periodically logs consumer offsets for slaves.
 async fn replicate_offsets(broker: Arc<Broker>) {
     loop {
-        tokio::time::sleep(broker.config.ha.offset_interval).await;
+        ticks::next(broker.config.ha.offset_interval).await;
         broker.replicate_offsets();
     }
 }

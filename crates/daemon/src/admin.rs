@@ -251,18 +251,13 @@ async fn check_token(
     }
 }
 
-/// Reads a token from its file.
+/// Reads a token from its file. Blocks on disk I/O.
 ///
 /// # Errors
 /// The file cannot be read, or is empty.
-pub async fn read_token(token: &Path) -> io::Result<Vec<u8>> {
-    let path = token.to_owned();
-    // `tokio::fs` would switch threads for each system call, and controllers poll this file.
-    let read = move || {
-        let mut bytes = Vec::new();
-        std::fs::File::open(path)?.take(MAX_TOKEN_SIZE).read_to_end(&mut bytes).map(|_| bytes)
-    };
-    let expected = tokio::task::spawn_blocking(read).await??;
+pub fn read_token(token: &Path) -> io::Result<Vec<u8>> {
+    let mut expected = Vec::new();
+    std::fs::File::open(token)?.take(MAX_TOKEN_SIZE).read_to_end(&mut expected)?;
 
     let expected = expected.trim_ascii();
     if expected.is_empty() {
@@ -272,7 +267,8 @@ pub async fn read_token(token: &Path) -> io::Result<Vec<u8>> {
 }
 
 async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
-    let expected = read_token(token).await?;
+    let token = token.to_owned();
+    let expected = tokio::task::spawn_blocking(move || read_token(&token)).await??;
     let given = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
     let given = given.and_then(|value| value.strip_prefix(b"Bearer "));
     Ok(given.is_some_and(|given| constant_time_eq(&expected, given.trim_ascii())))

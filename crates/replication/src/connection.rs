@@ -445,17 +445,24 @@ mod tests {
         let site = TestStore::new(4096);
         let end = site.append([10]);
         let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
-        let begun = now();
+        let interval = Duration::from_secs(5);
+        let mut last = now();
         rig.report(end).await;
         for beat in 0..10 {
             assert_eq!(rig.frame().await, (end, vec![]));
-            assert_eq!(now() - begun, Duration::from_secs(5 * beat));
+            let gap = now() - std::mem::replace(&mut last, now());
+            // The second heartbeat joins the schedule of the process, which Tokio follows to a millisecond.
+            match beat {
+                0 => assert_eq!(gap, Duration::ZERO),
+                1 => assert!(gap <= interval + Duration::from_millis(1), "{gap:?}"),
+                _ => assert_eq!(gap, interval),
+            }
             rig.report(end).await;
         }
         let end = rig.site.append([20]);
         let (at, body) = rig.frame().await;
         assert_eq!(at + body.len() as u64, end, "appends are sent immediately");
-        assert_eq!(now() - begun, Duration::from_secs(45));
+        assert_eq!(now(), last);
     }
 
     #[tokio::test(start_paused = true)]

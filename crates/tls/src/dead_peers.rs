@@ -159,13 +159,16 @@ fn watch(written: &Receiver<Weak<WatchedStream>>) {
     let mut kernel = Kernel::default();
     let mut listed = Vec::new();
     let mut has_warned = false;
+    let mut is_quiet = true;
 
     loop {
-        if listed.is_empty() {
+        // While streams are written in every round, waiting for the next write would only add a wake-up.
+        if is_quiet {
             listed.extend(written.recv().map(|stream| (stream, Verdict::Idle)));
         }
         thread::sleep(CHECK_INTERVAL);
         listed.extend(written.try_iter().map(|stream| (stream, Verdict::Idle)));
+        is_quiet = listed.is_empty();
 
         listed.retain_mut(|(stream, verdict)| {
             let Some(stream) = stream.upgrade() else { return false };

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use remoting::resolver;
+use remoting::ticks;
 use replication::sync_set::SyncSet;
 use store::retention::Keep;
 use tokio::time::sleep;
@@ -149,8 +150,11 @@ impl Reporter {
         }
         self.record_result(rest.error.as_ref());
 
+        // A regular heartbeat may come early, but a retry must wait.
+        let is_regular = rest.error.is_none() && !rest.duration.is_zero();
+        let pause = if is_regular { ticks::next(rest.duration) } else { sleep(rest.duration) };
         tokio::select! {
-            () = sleep(rest.duration) => {}
+            () = pause => {}
             () = self.failover.heartbeat_now.notified(), if rest.error.is_none() => {}
             () = self.controllers.lost(), if rest.error.is_none() => {}
         }
