@@ -3,8 +3,7 @@
 //! Each update replaces all live settings: keys that it omits revert to their startup values. A controller never
 //! returns to a lower `configRevision`, even after a restart, because the last update is persisted in its store.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use std::time::Duration;
 use daemon::access::Access;
 use daemon::admin::{MAX_CONFIG_SIZE, constant_time_eq, read_token};
 use daemon::config::{self, Problem, Reader};
+use daemon::files;
 use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
 use remoting::ticks;
@@ -182,12 +182,11 @@ impl Settings {
 }
 
 fn read(file: &Path) -> io::Result<String> {
-    let text = io::read_to_string(File::open(file)?.take(MAX_CONFIG_SIZE as u64 + 1))?;
-    if (1..=MAX_CONFIG_SIZE).contains(&text.len()) {
-        Ok(text)
-    } else {
-        Err(io::Error::other(format!("it is empty, or has more than {MAX_CONFIG_SIZE} bytes")))
+    let text = files::read_text(file, MAX_CONFIG_SIZE)?;
+    if text.is_empty() {
+        return Err(io::Error::other("it is empty"));
     }
+    Ok(text)
 }
 
 fn format_problem(problem: &Problem) -> String {

@@ -1,12 +1,13 @@
 //! Polls the live settings file once a second and submits it when it changes. Compares contents, because timestamps and
 //! inodes are unreliable in a mounted ConfigMap.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon::admin::MAX_CONFIG_SIZE;
+use daemon::files;
 use remoting::ticks;
 use tracing::warn;
 
@@ -14,8 +15,6 @@ use crate::lifecycle::Member;
 
 /// Interval between reads of the file.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum size of the file in bytes.
-const MAX_FILE: u64 = daemon::admin::MAX_CONFIG_SIZE as u64;
 
 /// Watcher of a live settings file.
 pub struct LiveWatch {
@@ -72,14 +71,8 @@ impl LiveWatch {
 
 /// Returns the file's text, if there is one.
 fn read(path: &Path) -> io::Result<Option<String>> {
-    let file = match File::open(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        file => file?,
-    };
-
-    let text = io::read_to_string(file.take(MAX_FILE + 1))?;
-    if text.len() as u64 > MAX_FILE {
-        return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
+    match files::read_text(path, MAX_CONFIG_SIZE) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        text => text.map(Some),
     }
-    Ok(Some(text))
 }

@@ -6,7 +6,7 @@
 //! a trait.
 
 use std::hint::black_box;
-use std::io::{self, Read};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,12 +26,13 @@ use tokio::net::TcpListener;
 use tracing::info;
 
 use crate::access::{Audit, Values};
+use crate::files;
 use crate::http::{CONNECTION_TIMEOUT, Connection, serve_bounded};
 
 /// Maximum size of the live settings in bytes.
 pub const MAX_CONFIG_SIZE: usize = 256 << 10;
 /// Maximum size of a token in bytes.
-const MAX_TOKEN_SIZE: u64 = 4 << 10;
+const MAX_TOKEN_SIZE: usize = 4 << 10;
 
 const PATHS: &str = "the routes are GET /admin/v1/status and PUT /admin/v1/config";
 const PATHS_WITH_COMMANDS: &str = "the routes are GET /admin/v1/status, GET /admin/v1/groups?after=N, PUT /admin/v1/config and POST /admin/v1/orders";
@@ -254,12 +255,11 @@ async fn check_token(
 /// Reads a token from its file. Blocks on disk I/O.
 ///
 /// # Errors
-/// The file cannot be read, or is empty.
+/// The file cannot be read, is too large, or is empty.
 pub fn read_token(token: &Path) -> io::Result<Vec<u8>> {
-    let mut expected = Vec::new();
-    std::fs::File::open(token)?.take(MAX_TOKEN_SIZE).read_to_end(&mut expected)?;
+    let content = files::read(token, MAX_TOKEN_SIZE)?;
 
-    let expected = expected.trim_ascii();
+    let expected = content.trim_ascii();
     if expected.is_empty() {
         return Err(io::Error::other("the file is empty"));
     }

@@ -1,9 +1,31 @@
-//! Atomic replacement of a small file: readers and crashes see the old or the new content, never a mixture.
+//! Small files: reading with a size limit, and atomic replacement.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+
+/// Reads a file that has at most `limit` bytes. Blocks.
+///
+/// # Errors
+/// Any I/O error, or the file is larger.
+pub fn read(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    File::open(path)?.take(limit as u64 + 1).read_to_end(&mut content)?;
+
+    if content.len() > limit {
+        return Err(io::Error::other(format!("it has more than {limit} bytes")));
+    }
+    Ok(content)
+}
+
+/// As [`read`], for UTF-8 text.
+///
+/// # Errors
+/// As [`read`], or the file is not UTF-8.
+pub fn read_text(path: &Path, limit: usize) -> io::Result<String> {
+    io::read_to_string(read(path, limit)?.as_slice())
+}
 
 /// The permissions of the new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +39,8 @@ pub enum Mode {
 }
 
 /// Replaces `path` with `content`: write `path.tmp`, fsync, rename, fsync the directory. Durable on return. Blocks.
-/// The directory must exist, and the caller must serialize its calls for one path.
+/// Readers and crashes see the old or the new content, never a mixture. The directory must exist, and the caller must
+/// serialize its calls for one path.
 ///
 /// # Errors
 /// Any I/O error. The old file is intact, unless the final sync of the directory failed.
@@ -48,6 +71,15 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+
+    #[test]
+    fn a_file_beyond_the_limit_is_rejected_instead_of_truncated() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "订单").unwrap();
+
+        assert_eq!(read_text(file.path(), 6).unwrap(), "订单");
+        assert_eq!(read_text(file.path(), 4).unwrap_err().to_string(), "it has more than 4 bytes");
+    }
 
     #[test]
     fn a_leftover_temporary_file_is_never_written_to() {

@@ -15,7 +15,7 @@
 //! | [`signals`] | the shutdown signal |
 //! | [`addresses`] | binding ports, and finding the host's own address |
 //! | [`open_files`] | the file descriptor limit |
-//! | [`files`] | atomic replacement of a small file |
+//! | [`files`] | small files: reading with a size limit, and atomic replacement |
 //! | [`build`] | version information |
 //!
 //! This crate does not depend on brokers or topics, and does not handle remoting requests.

@@ -1,8 +1,7 @@
 //! Access control settings, shared by all servers, and loading of the files that they name. The inner user is the
 //! account with which the cluster's servers call each other.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use access::{Decision, Mode, Policy, QuotaPolicy};
@@ -12,9 +11,10 @@ use settings::Binding;
 use settings::access::{self as key, quotas};
 
 use crate::config::{self, Reader};
+use crate::files::read_text;
 
 /// Maximum size of each file in bytes.
-const MAX_FILE_SIZE: u64 = 256 << 10;
+const MAX_FILE_SIZE: usize = 256 << 10;
 
 const MODES: [Mode; 3] = [Mode::Off, Mode::Report, Mode::Enforce];
 const DECISIONS: [Decision; 2] = [Decision::Deny, Decision::Allow];
@@ -113,7 +113,8 @@ impl Settings {
         let (mut desired, mut quotas) = ((policy.mode, policy.default), policy.quotas);
         if let Some(path) = &self.file {
             let problem = |reason: &dyn std::fmt::Display| format!("aclFile={}: {reason}", path.display());
-            let pairs = config::parse(&read_file(path).map_err(|e| problem(&e))?).map_err(|e| problem(&e))?;
+            let text = read_text(path, MAX_FILE_SIZE).map_err(|e| problem(&e))?;
+            let pairs = config::parse(&text).map_err(|e| problem(&e))?;
             // A file is briefly empty while it is overwritten, and that must not disable access control.
             if !pairs.is_empty() {
                 let mut read = Reader::new(&pairs);
@@ -160,7 +161,9 @@ fn read_quotas(read: &mut Reader<'_>) -> QuotaPolicy {
 
 fn read_users(key: &str, path: Option<&Path>) -> Result<Vec<Credentials>, String> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    match read_file(path).and_then(|text| Credentials::parse_lines(&text).map_err(io::Error::other)) {
+    match read_text(path, MAX_FILE_SIZE)
+        .and_then(|text| Credentials::parse_lines(&text).map_err(io::Error::other))
+    {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         users => users.map_err(|e| format!("{key}={}: {e}", path.display())),
     }
@@ -178,14 +181,6 @@ fn java_user(
         [Some(name), Some(secret)] => Ok(Some(Credentials::new(name, secret))),
         _ => Err(format!(r#"{key}: allowed is {{"{name}":"..","{secret}":".."}}"#)),
     }
-}
-
-fn read_file(path: &Path) -> io::Result<String> {
-    let text = io::read_to_string(File::open(path)?.take(MAX_FILE_SIZE + 1))?;
-    if text.len() as u64 > MAX_FILE_SIZE {
-        return Err(io::Error::other(format!("it has more than {MAX_FILE_SIZE} bytes")));
-    }
-    Ok(text)
 }
 
 #[cfg(test)]

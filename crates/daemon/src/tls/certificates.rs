@@ -1,16 +1,15 @@
 //! Loads certificates, keys and CA certificates, and retains the last valid version of each. Files are compared by
 //! content, not by timestamp, because a mounted Secret is updated by switching a symlink.
 
-use std::fs::File;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use tls::{Authorities, ClientAuth, ClientTls, Identity, MemberTls, Policy, ServerTls, Trust};
 
 use super::settings::{ClientAuthMode, Paths, Settings};
+use crate::files;
 
 /// Maximum size of a file in bytes. A bundle of all public CAs is about a quarter of this.
-const MAX_FILE_SIZE: u64 = 1 << 20;
+const MAX_FILE_SIZE: usize = 1 << 20;
 
 /// The outcome of one reload of the files.
 #[derive(Default)]
@@ -144,10 +143,5 @@ fn reload<T, const N: usize>(
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)) {
-        Ok(length) if length as u64 <= MAX_FILE_SIZE => Ok(bytes),
-        Ok(_) => Err(format!("read {}: longer than {MAX_FILE_SIZE} bytes", path.display())),
-        Err(e) => Err(format!("read {}: {e}", path.display())),
-    }
+    files::read(path, MAX_FILE_SIZE).map_err(|e| format!("read {}: {e}", path.display()))
 }
