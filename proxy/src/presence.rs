@@ -28,7 +28,7 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 const FULL_ROUND_EVERY: u64 = 10;
 /// Number of clients that fit in one frame even with the longest ids.
 const CLIENTS_PER_REQUEST: usize = 2048;
-/// How long a master is skipped after it has rejected the request. It may have been upgraded by then.
+/// How long a master is skipped after it has rejected the request. Apache's broker may have been replaced by then.
 const RETRY_AFTER_REJECTION: Duration = Duration::from_secs(30);
 
 pub struct Exchange {

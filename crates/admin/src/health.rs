@@ -281,7 +281,7 @@ fn evaluate_group(
             }
         }
     }
-    // All members of a group report the same storage warning, older ones only as text.
+    // All members of a group report the same storage warning.
     status.attention.dedup_by_key(|notice| notice.to_string());
     status.rows.append(&mut rows);
 }

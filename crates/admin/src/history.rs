@@ -95,7 +95,9 @@ pub enum Doubt {
     Gateway,
     MayHaveGivenUp,
     NoHistory,
-    OldBroker,
+    // The values of `--output json` are stable.
+    #[serde(rename = "old_broker")]
+    ApacheBroker,
     NoMessageId,
     RetriesHidden,
     /// A broker group did not respond, a result was cut off, or records kept appearing.

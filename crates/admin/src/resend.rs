@@ -96,7 +96,7 @@ pub enum Refusal {
     #[error("{0} has no master; wait until it is back")]
     NoMaster(String),
     #[error("{0} runs Apache RocketMQ, and cannot resend to one group; resend to all groups")]
-    OldBroker(String),
+    ApacheBroker(String),
     #[error("cannot resend only to group {group}: {why}")]
     Undeliverable { group: String, why: Undeliverable },
     /// The remark of a broker of another version.
@@ -253,7 +253,7 @@ impl Resender {
             let response = call.send(&header, &[]).await?;
             match response.code {
                 ResponseCode::SUCCESS => Ok(Ok(())),
-                ResponseCode::REQUEST_CODE_NOT_SUPPORTED => Ok(Err(Refusal::OldBroker(name.clone()))),
+                ResponseCode::REQUEST_CODE_NOT_SUPPORTED => Ok(Err(Refusal::ApacheBroker(name.clone()))),
                 ResponseCode::ILLEGAL_OPERATION => Ok(Err(match Undeliverable::decode(&response.body) {
                     Ok(why) => Refusal::Undeliverable { group: group.to_owned(), why },
                     Err(_) => Refusal::Other(response.remark.unwrap_or_default()),

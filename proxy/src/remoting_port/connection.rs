@@ -229,7 +229,7 @@ async fn introduce(port: &RemotingPort, client: &Peer, addr: &str) -> Result<Lin
     match code {
         ResponseCode::SUCCESS => Ok(link),
         ResponseCode::REQUEST_CODE_NOT_SUPPORTED if port.proxy.permissions.are_enabled() => {
-            Err(Outage::OldBroker)
+            Err(Outage::ApacheBroker)
         }
         ResponseCode::REQUEST_CODE_NOT_SUPPORTED => Ok(link),
         ResponseCode::NO_PERMISSION => Err(Outage::ProxyDenied(remark)),

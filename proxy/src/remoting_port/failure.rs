@@ -57,7 +57,7 @@ pub enum Outage {
     #[error(
         "its master cannot match ACLs against the addresses of a proxy's clients; use Gantry brokers, or {ALTERNATIVE}"
     )]
-    OldBroker,
+    ApacheBroker,
 }
 
 /// The classes of failures in metrics.
@@ -105,7 +105,9 @@ impl Failure {
             Failure::NoGroup(_) | Failure::UnsupportedRequest(_) | Failure::Malformed(_) => {
                 Kind::UnsupportedRequest
             }
-            Failure::Unavailable { outage: Outage::ProxyDenied(_) | Outage::OldBroker, .. } => Kind::Rejected,
+            Failure::Unavailable { outage: Outage::ProxyDenied(_) | Outage::ApacheBroker, .. } => {
+                Kind::Rejected
+            }
             Failure::Unavailable { .. } | Failure::NoGroups | Failure::Lost(_) | Failure::Stopping => {
                 Kind::Unavailable
             }

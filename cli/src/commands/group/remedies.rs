@@ -100,6 +100,6 @@ fn with_remedy(error: RemedyError) -> anyhow::Error {
         RemedyError::NotWaiting { ref group, .. } | RemedyError::NoOffsets { ref group, .. } => {
             anyhow!("{error}; gantry group describe {} shows where it is", shell_word(group))
         }
-        RemedyError::StillRead { .. } | RemedyError::OldBroker(_) => error.into(),
+        RemedyError::StillRead { .. } | RemedyError::ApacheBroker(_) => error.into(),
     }
 }

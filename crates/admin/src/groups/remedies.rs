@@ -24,7 +24,7 @@ pub enum RemedyError {
     #[error("consumers of group {group} still read topic {topic}; unsubscribe or stop them first")]
     StillRead { group: String, topic: String },
     #[error("{0} runs Apache RocketMQ, and cannot delete the offsets of one topic")]
-    OldBroker(String),
+    ApacheBroker(String),
 }
 
 /// The skipping of one message.
@@ -120,7 +120,7 @@ impl Groups {
                     }
                     Err(RequestError::Rejected {
                         code: ResponseCode::REQUEST_CODE_NOT_SUPPORTED, ..
-                    }) => Ok(Err(RemedyError::OldBroker(broker.name.clone()))),
+                    }) => Ok(Err(RemedyError::ApacheBroker(broker.name.clone()))),
                     other => other.map(Ok),
                 };
             broker.call_master(self.routes.connections(), &operation, request).await??;

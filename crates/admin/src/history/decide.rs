@@ -74,7 +74,7 @@ fn outcome(evidence: &Evidence, now_ms: i64) -> Outcome {
     match pending.topic.as_str() {
         CHECK_MAX_TIME_TOPIC => Outcome::Discarded,
         HALF_TOPIC if state.resolved_ms.is_some() => Outcome::RolledBack,
-        HALF_TOPIC if *has_only_offsets => Outcome::Unknown(Doubt::OldBroker),
+        HALF_TOPIC if *has_only_offsets => Outcome::Unknown(Doubt::ApacheBroker),
         HALF_TOPIC => Outcome::Unknown(Doubt::NoResolution),
         TIMER_TOPIC if records.sent.iter().all(is_recalled) => Outcome::Recalled,
         TIMER_TOPIC if due(pending) < Some(now_ms - OVERDUE_MS) => Outcome::Unknown(Doubt::Overdue),
@@ -189,7 +189,7 @@ fn state_of(delivery: &Delivery, has_failed: bool, has_only_offsets: bool) -> St
         _ if !delivery.is_passed && (has_failed || delivery.failed > 0) => State::Retrying,
         _ if !is_reached && delivery.is_online => State::NotYet,
         _ if !is_reached => State::NotOnline,
-        _ if has_only_offsets => State::Unknown(Doubt::OldBroker),
+        _ if has_only_offsets => State::Unknown(Doubt::ApacheBroker),
         FilterMatch::Unknown => State::Unknown(Doubt::NoHistory),
         FilterMatch::Some => State::Unknown(Doubt::FiltersDiffer),
         FilterMatch::None => State::Filtered,

@@ -24,7 +24,7 @@ enum Knowledge {
     Whole,
     /// The broker group with the newest record does not respond.
     Partial,
-    OldBroker,
+    ApacheBroker,
 }
 
 fn records(rows: &[Row]) -> Vec<ReceivedMessage> {
@@ -48,14 +48,14 @@ fn conclude(mut all: Vec<ReceivedMessage>, state: &MessageState, knowledge: Know
     if knowledge == Knowledge::Partial {
         all.pop();
     }
-    if knowledge == Knowledge::OldBroker {
+    if knowledge == Knowledge::ApacheBroker {
         state = MessageState { groups: state.groups, ..MessageState::default() };
         for it in state.groups.values_mut() {
             *it = Delivery { filter: FilterMatch::Unknown, gap: None, ..it.clone() };
         }
     }
 
-    let report = || Report { state: state.clone(), has_only_offsets: knowledge == Knowledge::OldBroker };
+    let report = || Report { state: state.clone(), has_only_offsets: knowledge == Knowledge::ApacheBroker };
     let found = Found {
         records: Records::new(&asked, all),
         is_complete: knowledge != Knowledge::Partial,
@@ -102,7 +102,7 @@ fn outcome_is_right_or_unknown() {
 
     for (rows, state, expected) in cases {
         assert_eq!(conclude(records(rows), state, Knowledge::Whole).outcome, *expected, "{rows:?}");
-        for knowledge in [Knowledge::Partial, Knowledge::OldBroker] {
+        for knowledge in [Knowledge::Partial, Knowledge::ApacheBroker] {
             let outcome = conclude(records(rows), state, knowledge).outcome;
             assert!(outcome == *expected || outcome.doubt().is_some(), "{rows:?} {knowledge:?}: {outcome:?}");
         }
@@ -154,7 +154,7 @@ fn state_of_a_group_is_right_or_unknown() {
                 |knowledge| conclude(records(&rows), &of_group(delivery.clone()), knowledge).groups[0].state;
 
             assert_eq!(state(Knowledge::Whole), *expected, "{rows:?} {delivery:?}");
-            for state in [Knowledge::Partial, Knowledge::OldBroker].map(state) {
+            for state in [Knowledge::Partial, Knowledge::ApacheBroker].map(state) {
                 assert!(
                     state == *expected || matches!(state, State::Unknown(_)),
                     "{rows:?} {delivery:?}: {state:?}"
@@ -162,6 +162,11 @@ fn state_of_a_group_is_right_or_unknown() {
             }
         }
     }
+}
+
+#[test]
+fn the_doubt_about_an_apache_broker_keeps_its_json_value() {
+    assert_eq!(serde_json::json!(Doubt::ApacheBroker), "old_broker");
 }
 
 #[test]

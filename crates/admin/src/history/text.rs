@@ -91,7 +91,7 @@ impl Display for Doubt {
             Doubt::Gateway => "it is acknowledged, but a gateway also does that if it has expired or a JMS selector rejects it",
             Doubt::MayHaveGivenUp => "it is acknowledged, but Java's POP consumer also does that when it has used up its retries",
             Doubt::NoHistory => "the offset is past the message, but the filter of that time is not recorded",
-            Doubt::OldBroker => "Apache RocketMQ brokers report only offsets, which also pass filtered and \
+            Doubt::ApacheBroker => "Apache RocketMQ brokers report only offsets, which also pass filtered and \
                  skipped messages",
             Doubt::NoMessageId => "the message has no unique key, by which its later records could be found",
             Doubt::RetriesHidden => "the group's retries or dead letters were deleted, or you may not read them",

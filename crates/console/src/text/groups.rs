@@ -57,7 +57,7 @@ impl Translate for RemedyError {
             RemedyError::StillRead { group, topic } => {
                 format!("消费者组 {group} 仍在消费主题 {topic}；请先取消订阅或停止消费者")
             }
-            RemedyError::OldBroker(broker) => {
+            RemedyError::ApacheBroker(broker) => {
                 format!("{broker} 运行的是 Apache RocketMQ，无法删除单个主题的消费位点")
             }
         }

@@ -36,7 +36,7 @@ impl Translate for Doubt {
             Doubt::Gateway => "消息已确认，但消息过期或不符合 JMS 选择器时，网关也会确认它",
             Doubt::MayHaveGivenUp => "消息已确认，但 Java 的 POP 消费者用完重试次数后，也会确认它",
             Doubt::NoHistory => "消费位点已越过该消息，但当时的过滤条件没有记录",
-            Doubt::OldBroker => "Apache RocketMQ 的 Broker 只报告位点，而位点也会越过被过滤或被跳过的消息",
+            Doubt::ApacheBroker => "Apache RocketMQ 的 Broker 只报告位点，而位点也会越过被过滤或被跳过的消息",
             Doubt::NoMessageId => "该消息没有唯一 ID，无法查找其后续记录",
             Doubt::RetriesHidden => "该组的重试消息或死信消息已被删除，或你无权读取",
             Doubt::IncompleteSearch => "未能读取该消息的全部记录，请重试",
@@ -81,7 +81,7 @@ impl Translate for Refusal {
             Refusal::NoTopic(topic) => format!("主题 {topic} 不存在"),
             Refusal::NoOriginal(topic) => format!("主题 {topic} 中没有原消息：它已过期，或从未发送到该主题"),
             Refusal::NoMaster(broker) => format!("{broker} 没有主节点，请等待其恢复"),
-            Refusal::OldBroker(broker) => {
+            Refusal::ApacheBroker(broker) => {
                 format!("{broker} 运行的是 Apache RocketMQ，无法只重发给一个消费者组；请重发给所有消费者组")
             }
             Refusal::Undeliverable { group, why } => {
