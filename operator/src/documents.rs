@@ -21,6 +21,7 @@ use members::documents::{Session, Target};
 use planner::Timestamp;
 use planner::documents::{Cluster, Outcome, PlanInput, RESYNC, Reason};
 use planner::object::Kind;
+use planner::observed::ObservedObject;
 use serde_json::{Value, json};
 
 use crate::caches::ClusterKey;
@@ -183,7 +184,8 @@ impl DocumentReconciler {
 
         let name_servers =
             observer.caches.children_of(Kind::StatefulSet).get(key, &addresses.names().name_servers());
-        let name_servers = name_servers.map(|entry| entry.value.to_value());
+        let name_servers =
+            name_servers.map(|entry| ObservedObject::read(entry.value.to_value(), &addresses.cluster));
         let is_too_old = planner::old_version::find(&addresses.cluster, name_servers.as_ref()).is_some();
 
         let snapshot = ClusterSnapshot {

@@ -46,7 +46,6 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
 pub(crate) fn runs_old_version(desired: &Desired) -> Option<Waiting> {
     let observed = desired.observed;
     let name_servers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, desired.names.name_servers()));
-    let name_servers = name_servers.filter(|object| !object.foreign).map(|object| &object.json);
 
     let version = old_version::find(&observed.cluster, name_servers).filter(|_| !observed.is_local)?;
     Some(Waiting::blocked("UnsupportedVersionJump", runs_too_old(&version)))
