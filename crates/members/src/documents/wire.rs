@@ -61,7 +61,7 @@ pub(super) fn topic_config(name: &str, topic: &Topic, existing: Option<&TopicCon
     }
 }
 
-/// Returns the changes of the attributes for scaling. A key without `+` is also accepted by releases that do not know it.
+/// Returns the changes of the attributes for scaling.
 fn queue_attributes(wanted: &Topic, existing: &TopicConfig) -> Vec<(String, String)> {
     let mut typed = existing.clone();
     typed.attributes.extend(wanted.message_type.clone().map(|kind| (MESSAGE_TYPE.to_owned(), kind)));
@@ -78,8 +78,9 @@ fn queue_attributes(wanted: &Topic, existing: &TopicConfig) -> Vec<(String, Stri
     ];
     let changed = changes.into_iter().filter(|(_, has_changed, _)| *has_changed);
     changed
-        .map(|(key, _, value)| {
-            value.map_or_else(|| (format!("-{key}"), String::new()), |value| (key.to_owned(), value))
+        .map(|(key, _, value)| match value {
+            Some(value) => (format!("+{key}"), value),
+            None => (format!("-{key}"), String::new()),
         })
         .collect()
 }

@@ -91,7 +91,7 @@ pub struct Heartbeat {
     pub has_gaps: bool,
     /// Its disk is below every threshold of retention.
     pub has_room: bool,
-    /// Its wall clock, ms since 1970; 0 from a release that does not report it.
+    /// Its wall clock, ms since 1970; 0 if it shows an earlier time.
     pub wall_ms: u64,
     /// Its `haAddress`, if that is set.
     #[serde(skip_serializing_if = "Option::is_none")]
