@@ -10,8 +10,8 @@
 //! | `words.txt` | commands and options, fields and their choices, settings, values of charts |
 //! | `clean.txt`, `killed.txt` | what is in the data, and the requests and metrics that the members have |
 //!
-//! **To add one**, create the directory with `cluster.yaml`, `clock` and the two archives, and run this test. It writes
-//! the missing text files and fails once so that they get reviewed. Remove lines that another directory already has,
+//! **To add one**, create the directory with `cluster.yaml`, `clock` and the two archives, and run these tests. They write
+//! the missing text files and fail once so that those get reviewed. Remove lines that another directory already has,
 //! and those that the run itself added.
 //!
 //! A directory whose name ends in `-formats` holds single stored values instead, and needs no cluster: see [`formats`].
@@ -70,25 +70,28 @@ fn released_commands_fields_and_settings_are_still_accepted() {
 }
 
 #[test]
-fn data_of_released_versions_is_read_byte_for_byte() {
+fn data_of_released_versions_is_read_byte_for_byte_after_a_stop() {
+    assert_nothing_is_lost("clean");
+}
+
+#[test]
+fn data_of_released_versions_is_read_byte_for_byte_after_a_kill() {
+    assert_nothing_is_lost("killed");
+}
+
+/// Opens the archive `state` of each released version, and compares the cluster's contents with the recorded ones.
+fn assert_nothing_is_lost(state: &str) {
     let mut lost = Vec::new();
     for dir in released() {
-        for state in STATES {
-            let clock_s = fs::read_to_string(dir.join("clock")).unwrap().trim().parse().unwrap();
-            let (mut cluster, mut current) = start(&dir, state, clock_s);
-            let expected = dir.join(state).with_extension("txt");
-            current.extend(scheduled::snapshot(&cluster, &fs::read_to_string(&expected).unwrap_or_default()));
-            current.extend(data::snapshot(&cluster));
-            lost.extend(missing_lines(&expected, &current));
-            assert!(
-                cluster.stop(),
-                "{}",
-                cluster.printed().join(
-                    "
-"
-                )
-            );
-        }
+        let clock_s = fs::read_to_string(dir.join("clock")).unwrap().trim().parse().unwrap();
+        let expected = dir.join(state).with_extension("txt");
+
+        let (mut cluster, mut current) = start(&dir, state, clock_s);
+        current.extend(scheduled::snapshot(&cluster, &fs::read_to_string(&expected).unwrap_or_default()));
+        current.extend(data::snapshot(&cluster));
+        lost.extend(missing_lines(&expected, &current));
+
+        assert!(cluster.stop(), "{}", cluster.printed().join("\n"));
     }
     assert_eq!(lost, Vec::<String>::new());
 }
