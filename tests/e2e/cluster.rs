@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::campaign::size;
 
 use crate::kube::{Kube, until};
 use crate::load::{Load, Options, client_pod};
@@ -16,6 +17,10 @@ const CHECKS_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The checks of group `core` that measure latency.
 const LATENCY: &str = "long-poll-latency,pull-long-poll";
+
+/// The checks of group `core` that depend on addresses, ports and the pod network. `make compat` runs the whole group.
+const CONNECTIVITY: &str =
+    "send-sync,auto-create-topic,body-1mib,pull-consumer,tag-filter,client-visible,vip-channel-send";
 
 /// Request timeout of the clients in checks. Other scenarios may keep the machine busy.
 const CLIENT_TIMEOUT_MS: u32 = 15_000;
@@ -251,13 +256,14 @@ impl<'a> Cluster<'a> {
         Load::start(self.kube, &self.namespace, &self.name_servers(), options)
     }
 
-    /// Runs the client checks of group `core` in a pod and returns the last output line. Latency checks are skipped
-    /// because concurrent scenarios would distort them; see [`Cluster::check_latency`].
+    /// Runs client checks of group `core` in a pod and returns the last output line. A campaign runs all but the
+    /// latency checks, which concurrent scenarios would distort; see [`Cluster::check_latency`].
     ///
     /// # Panics
     /// When one fails; with what it printed.
     pub fn checks(&self, client: &str) -> String {
-        let options = ["--group", "core", "--except", LATENCY];
+        let [option, names] = size(["--only", CONNECTIVITY], ["--except", LATENCY]);
+        let options = ["--group", "core", option, names];
         self.checks_at(&self.name_servers(), "checks", client, &options)
     }
 

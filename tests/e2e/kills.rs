@@ -13,8 +13,6 @@ use crate::kube::{Kube, during, script, until};
 use crate::load::{Ledger, Load, Options};
 use crate::say;
 
-/// How long the API server is stopped.
-const API_DOWNTIME: Duration = Duration::from_secs(60);
 /// Longest allowed gap between acknowledgements while no broker is affected.
 const MAX_ACK_GAP: Duration = Duration::from_secs(2);
 
@@ -131,6 +129,11 @@ pub fn kill_operator(kube: &Kube) {
     kube.ctl(&format!("delete pod -n {SYSTEM} -l app.kubernetes.io/name=gantry-operator --force --grace-period=0 --wait=false"));
 }
 
+/// Returns how long the API server is stopped: longer than the operator's lease and the clients' route refresh.
+fn api_downtime() -> Duration {
+    Duration::from_secs(size(35, 60))
+}
+
 /// Stops the API server and kills the operator during the outage.
 fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
@@ -152,7 +155,7 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     };
     // One that had been deleted may still be in the list.
     assert!(operators.iter().filter(kill).count() > 0, "an operator was there to be killed");
-    during("clients do not notice", API_DOWNTIME, || {
+    during("clients do not notice", api_downtime(), || {
         let now = load.status();
         if now.failed == marked.failed && now.silence < max_silence() {
             Ok(())
@@ -165,14 +168,14 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     assert_clients_unaffected(load, &marked, "API server and operator were down");
     format!(
         "API server and operator down for {} s unnoticed (silence {} ms)",
-        API_DOWNTIME.as_secs(),
+        api_downtime().as_secs(),
         load.status().silence.as_millis()
     )
 }
 
 /// Returns the allowed gap between acknowledgements. Even in untimed runs it is well below the API server's downtime.
 fn max_silence() -> Duration {
-    if is_timed() { MAX_ACK_GAP } else { API_DOWNTIME / 2 }
+    if is_timed() { MAX_ACK_GAP } else { api_downtime() / 2 }
 }
 
 fn assert_clients_unaffected(load: &Load, marked: &Ledger, what: &str) {

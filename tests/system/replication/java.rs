@@ -28,6 +28,7 @@ const JAVA_STARTUP_ERRORS: &[&str] =
 const LONG_MESSAGES: u64 = if cfg!(debug_assertions) { 200_000 } else { 1_000_000 };
 
 #[test]
+#[ignore = "a Java slave does the same under sync double write; make chaos runs it"]
 fn a_java_slave_follows_our_master_asynchronously() {
     follow_through_cuts(Program::Broker, Program::JavaBroker, false);
 }
