@@ -5,9 +5,13 @@ GANTRY_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gantry
 export PATH := $(GANTRY_CACHE)/bin:$(PATH):/usr/sbin:/sbin:/usr/local/go/bin
 TARGET = $(abspath $(or $(CARGO_TARGET_DIR),target))
 
-# The package `features` gives one crate the dependencies of the workspace's test build, so none is compiled again.
+VERSION_OF_CRATES = $(shell bash -c '. deploy/project.sh && echo $$version')
 # The package in cli/ is called gantry.
-PACKAGES = $(if $(CRATE),--package features --package '$(CRATE:cli=gantry)',--workspace)
+PACKAGE = $(CRATE:cli=gantry)
+# The package `features` gives one crate the dependencies of the workspace's test build, so none is compiled again.
+# The version distinguishes our `console` from the dependency of that name.
+PACKAGES = $(if $(CRATE),--package features --package '$(PACKAGE)@$(VERSION_OF_CRATES)',--workspace)
+FORMAT = cargo fmt $(if $(CRATE),--package '$(PACKAGE)',--all)
 # The programs that tests start. Naming an example also makes Cargo enable the features of the test build.
 PROGRAMS = cargo build --workspace --bins --example load
 # Cargo builds only the programs of the selected packages, but the crate `tests` starts them all.
@@ -54,7 +58,7 @@ check: ## formatting, lints, layering; never writes
 
 lint: ## the linters of all languages; CRATE=store runs those of Rust on one crate
 	@tests/setup check
-	cargo fmt --check $(PACKAGES:--workspace=--all)
+	$(FORMAT) --check
 	tests/features/check
 	cargo clippy $(PACKAGES) --all-targets -- $(DENY_WARNINGS)
 ifndef CRATE
@@ -65,7 +69,7 @@ endif
 fix: ## formats, and applies clippy's suggestions; CRATE as for make lint
 	@tests/setup check
 	cargo clippy $(PACKAGES) --all-targets --fix --allow-dirty --allow-staged
-	cargo fmt
+	$(FORMAT)
 
 counts: ## the broker's instructions per send, pull and pop; fails if a count exceeds its threshold
 	@tests/setup counts
