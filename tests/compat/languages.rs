@@ -5,12 +5,12 @@
 use std::env::var;
 use std::process::Command;
 
-use layout::QueueList;
 use protocol::bodies::register_broker::RegisterBrokerBody;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
+use queue_list::QueueList;
 use testkit::ports::Slot;
 use tests::acceptance;
 use tests::command::{built_suite, output, script};

@@ -60,7 +60,7 @@ fn queues(master: &mut Connection, group: u32, lines: &mut BTreeSet<String>) -> 
             continue;
         }
         let attributes = serde_json::from_value(config["attributes"].clone()).unwrap();
-        if let Some(state) = layout::LayoutState::read(&attributes).unwrap() {
+        if let Some(state) = queue_list::LayoutState::read(&attributes).unwrap() {
             lines.insert(format!("list {group} {topic}: {:?}", state.attributes()));
         }
 

@@ -31,11 +31,11 @@ use broker::metadata::{self, Change};
 use broker::transactions::copies::Identity;
 use client::message::read_records;
 use client::resend::copy_id;
-use layout::{Attributes, Layout, LayoutState, Phase, declared};
 use protocol::bodies::read_history::{Filter, FilterUse, Gap, GapCause, ReadHistory};
 use protocol::bodies::subscriptions::{LossCount, Losses, StartTime, Subscription};
 use protocol::message::{self, Decoded, Record};
 use protocol::properties;
+use queue_list::{Attributes, Layout, LayoutState, Phase, declared};
 
 #[test]
 fn a_released_store_keeps_its_demotion_and_its_waiting_promotion() {

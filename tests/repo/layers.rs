@@ -9,7 +9,7 @@ use std::process::Command;
 /// Every workspace crate and the workspace crates it may depend on. `*` allows all.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("layout", &[]),
+    ("queue-list", &[]),
     ("tls", &[]),
     ("settings", &[]),
     ("daemon", &["settings", "protocol", "access", "tls", "remoting"]),
@@ -17,11 +17,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("access", &["protocol"]),
     ("remoting", &["protocol", "tls"]),
     ("store", &["protocol"]),
-    ("planner", &["protocol", "manifest", "layout"]),
-    ("client", &["protocol", "layout", "remoting"]),
+    ("planner", &["protocol", "manifest", "queue-list"]),
+    ("client", &["protocol", "queue-list", "remoting"]),
     ("admin", &["protocol", "manifest", "planner", "client"]),
     ("replication", &["protocol", "tls", "remoting", "store"]),
-    ("namesrv", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
+    ("namesrv", &["settings", "protocol", "queue-list", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
     ("archive", &["settings", "protocol", "access", "tls"]),
     (
@@ -29,7 +29,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "settings",
             "protocol",
-            "layout",
+            "queue-list",
             "access",
             "remoting",
             "store",
@@ -41,10 +41,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("relay", &["settings", "remoting", "daemon"]),
-    ("frontend", &["settings", "protocol", "layout", "access", "remoting", "daemon"]),
+    ("frontend", &["settings", "protocol", "queue-list", "access", "remoting", "daemon"]),
     ("proxy", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
     ("gateway", &["settings", "protocol", "access", "tls", "remoting", "client", "frontend", "daemon"]),
-    ("members", &["protocol", "layout", "planner", "client", "admin"]),
+    ("members", &["protocol", "queue-list", "planner", "client", "admin"]),
     (
         "console",
         &["protocol", "access", "remoting", "manifest", "planner", "client", "admin", "members", "daemon"],
@@ -74,7 +74,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "manifest",
             "planner",
             "protocol",
-            "layout",
+            "queue-list",
             "client",
             "admin",
             "store",
@@ -128,7 +128,7 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
 
 /// Crates without I/O, clock, randomness or async. The next two tables list the dependencies and APIs they must not
 /// use.
-const PURE: &[&str] = &["protocol", "layout", "access", "settings", "manifest", "planner"];
+const PURE: &[&str] = &["protocol", "queue-list", "access", "settings", "manifest", "planner"];
 const IMPURE_CRATES: &[&str] =
     &["tokio*", "futures", "rustix", "socket2", "hyper*", "rand", "parking_lot", "tracing*"];
 const IMPURE_WORDS: &[&str] = &[

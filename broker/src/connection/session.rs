@@ -590,8 +590,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn send_validated_before_a_pause_is_either_seen_by_the_seal_or_rejected() {
-        use layout::{LayoutState, Phase};
         use protocol::bodies::queue_layout::{PauseQueues, SetQueueLayout};
+        use queue_list::{LayoutState, Phase};
 
         use crate::handlers::admin::queue_layouts;
 

@@ -196,7 +196,7 @@ impl Router for Topics<'_> {
         match topic_of(name).filter(|topic| topic != DEFAULT_TOPIC).and_then(|topic| self.find(&topic)) {
             // This broker group only stores the topic's queue list. The gateway sends a copy to the listed queues.
             Some(topic)
-                if layout::only_stores_list(
+                if queue_list::only_stores_list(
                     &topic.attributes,
                     topic.read_queue_nums,
                     topic.write_queue_nums,

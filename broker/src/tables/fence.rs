@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use layout::LayoutState;
 use parking_lot::Mutex;
 use protocol::bodies::queue_layout::PauseQueues;
 use protocol::bodies::topic_config::TopicConfig;
+use queue_list::LayoutState;
 use store::{Queue, RoleGeneration};
 
 use crate::clock::{blocking, now_ms};

@@ -7,11 +7,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use layout::{Attributes, LayoutState, declared, is_state_attribute};
 use parking_lot::{Mutex, RwLock};
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names;
+use queue_list::{Attributes, LayoutState, declared, is_state_attribute};
 
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::usage::{Size, Usage};

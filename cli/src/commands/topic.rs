@@ -22,7 +22,7 @@ use crate::target;
 
 mod create;
 mod delete;
-mod queue_list;
+mod fixed_list;
 mod spread;
 
 /// A topic's config by broker group.
@@ -158,14 +158,14 @@ async fn describe(routes: &Routes, topic: &str, format: Format) -> anyhow::Resul
     warn_without_master(route.without_master());
     let admin = Admin::new(routes.clone());
     let configs = optional(admin.topic_config(topic).await);
-    let list = queue_list::Summary::of(&route, &configs);
+    let list = fixed_list::Summary::of(&route, &configs);
     // The settings come first, because they explain why the queues of a write-only topic cannot be read.
     if format == Format::Text {
         let settings = configs.iter().map(|(broker, config)| (broker.as_str(), settings_text(config)));
         for (settings, brokers) in super::by_result(settings) {
             output::line(&format!("settings on {brokers}: {settings}"))?;
         }
-        list.iter().flat_map(queue_list::Summary::lines).try_for_each(|line| output::line(&line))?;
+        list.iter().flat_map(fixed_list::Summary::lines).try_for_each(|line| output::line(&line))?;
     }
     let queues = admin.queue_bounds(topic).await?;
     let message_count = |queue: &QueueBounds| queue.max_offset - queue.min_offset;
@@ -204,8 +204,10 @@ fn settings_text(config: &TopicConfig) -> String {
 
 /// Formats the attributes other than the message type and the queue list's state, each after a comma.
 fn other_attributes(config: &TopicConfig) -> String {
-    let others =
-        config.attributes.iter().filter(|(key, _)| *key != MESSAGE_TYPE && !layout::is_state_attribute(key));
+    let others = config
+        .attributes
+        .iter()
+        .filter(|(key, _)| *key != MESSAGE_TYPE && !queue_list::is_state_attribute(key));
     others.map(|(key, value)| format!(", {key}={value}")).collect()
 }
 

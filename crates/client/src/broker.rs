@@ -244,7 +244,7 @@ pub async fn search_offset(
 
 /// Creates a topic or changes its settings. The state of a fixed queue list is not sent.
 pub async fn create_topic(client: &Client, topic: &TopicConfig) -> Result<(), RequestError> {
-    let declared = topic.attributes.iter().filter(|(key, _)| !layout::is_state_attribute(key));
+    let declared = topic.attributes.iter().filter(|(key, _)| !queue_list::is_state_attribute(key));
     let attributes = declared.map(|(key, value)| format!("+{key}={value}")).collect::<Vec<_>>().join(",");
     let header = CreateTopic {
         topic: Cow::Borrowed(&topic.topic_name),

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use layout::QueueList;
 use protocol::codes::ResponseCode;
 use protocol::header::FieldValue;
 use protocol::message::{BatchItem, push_batch_item};
 use protocol::names::AUTO_CREATE_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::SendMessage;
+use queue_list::QueueList;
 use remoting::{CallError, now_ms};
 
 use crate::broker::{self, SendResult};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use layout::QueueList;
 use parking_lot::Mutex;
 use protocol::bodies::route::{MASTER_ID, TopicRouteData};
 use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
+use queue_list::QueueList;
 use tokio::time::Instant;
 
 use crate::error::RequestError;

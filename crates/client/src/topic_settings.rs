@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use layout::{LayoutState, declared};
 use protocol::bodies::topic_config::{TopicConfig, perm};
+use queue_list::{LayoutState, declared};
 
 /// Default number of queues per broker for a new topic.
 pub const DEFAULT_QUEUES: i32 = 8;
@@ -32,7 +32,7 @@ pub fn list_state(config: &TopicConfig) -> Option<LayoutState> {
 /// Returns a topic's settings without the state of its queue list, which differs between broker groups.
 pub fn without_list_state(config: &TopicConfig) -> TopicConfig {
     let mut config = config.clone();
-    config.attributes.retain(|key, _| !layout::is_state_attribute(key));
+    config.attributes.retain(|key, _| !queue_list::is_state_attribute(key));
     config
 }
 

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, Connections, broker, replica, survey};
-use layout::{declared, is_state_attribute};
 use planner::observed::ExclusiveMetadata;
 use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use queue_list::{declared, is_state_attribute};
 
 use crate::accounts::{self, Account};
 use crate::drain::remaining::{Kind, is_retry, is_system_group, kind};

@@ -206,13 +206,14 @@ async fn topic(master: &Client, config: TopicConfig) -> Result<(String, Topic), 
         (id, Bounds { min: at.min_offset, max: at.max_offset })
     };
     // The keys of a topic with a fixed queue list have moved before the drain.
-    let ordered = is_ordered(&config) && !config.attributes.keys().any(|key| layout::is_state_attribute(key));
+    let ordered =
+        is_ordered(&config) && !config.attributes.keys().any(|key| queue_list::is_state_attribute(key));
     Ok((config.topic_name, Topic { ordered, queues: queues.into_iter().map(bounds).collect() }))
 }
 
 /// Returns whether a topic's settings mark its messages as ordered.
 pub fn is_ordered(config: &TopicConfig) -> bool {
-    layout::declared::needs_list(&config.attributes, config.order)
+    queue_list::declared::needs_list(&config.attributes, config.order)
 }
 
 fn convert_connection(connection: ConsumerConnection) -> Connected {

@@ -14,9 +14,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use layout::QueueList;
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
 use protocol::bodies::topic_config::perm;
+use queue_list::QueueList;
 
 use super::ServedList;
 use super::queue_lists::is_writable;

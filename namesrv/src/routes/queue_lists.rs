@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use layout::{LayoutState, QueueList};
 use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::topic_config::{TopicConfig, perm};
+use queue_list::{LayoutState, QueueList};
 
 use super::Routes;
 
@@ -18,7 +18,7 @@ pub struct ServedList {
     pub list: QueueList,
 }
 
-/// The part of one broker group's [`LayoutState`] that routes need. Ordered like [`layout::Layout`].
+/// The part of one broker group's [`LayoutState`] that routes need. Ordered like [`queue_list::Layout`].
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RegisteredList {
     revision: u32,

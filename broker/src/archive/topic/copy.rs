@@ -9,10 +9,10 @@ use std::collections::btree_map::Entry;
 use std::io;
 use std::sync::Arc;
 
-use layout::{LayoutState, Phase};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::bodies::topic_restore::{RESTORING, RestoreState};
 use protocol::message::Record;
+use queue_list::{LayoutState, Phase};
 use store::{Batch, Queue};
 
 use super::offsets::Offsets;

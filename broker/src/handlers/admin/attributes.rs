@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use client::topic_settings::RESERVE_TIME;
-use layout::declared;
+use queue_list::declared;
 
 use crate::connection::error::{ResponseError, lacking};
 
@@ -105,7 +105,7 @@ impl Schema {
 
     fn apply(&self, attributes: &mut Attributes, signed: &str, value: &str) -> Result<(), ResponseError> {
         if let Some(key) = signed.strip_prefix('-') {
-            if layout::is_state_attribute(key) {
+            if queue_list::is_state_attribute(key) {
                 let remedy = format!("set +{}=false to remove the queue list", declared::ORDERED);
                 return Err(ResponseError::failed(format!("attribute {signed}: {remedy}")));
             }
@@ -116,7 +116,7 @@ impl Schema {
         let key = signed.strip_prefix('+').unwrap_or(signed);
         let reason = match self.values(key) {
             // A tool repeats what it has read, perhaps from another broker. The stored state stays.
-            None if layout::is_state_attribute(key) => return Ok(()),
+            None if queue_list::is_state_attribute(key) => return Ok(()),
             Some(Values::Matching(is_valid, expected)) if !is_valid(value) => {
                 format!("value is not {expected}")
             }

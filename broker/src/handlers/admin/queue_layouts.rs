@@ -4,10 +4,10 @@
 use std::io;
 use std::time::Instant;
 
-use layout::{LayoutState, declared, is_state_attribute};
 use protocol::bodies::queue_layout::{OrderedTopics, PauseQueues, SetQueueLayout, TopicNames};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::names;
+use queue_list::{LayoutState, declared, is_state_attribute};
 
 use super::topics;
 use crate::broker::Broker;

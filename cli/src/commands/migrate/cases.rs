@@ -158,11 +158,14 @@ impl Fixture {
     /// Gives topic `T` a fixed queue list on one side.
     fn listed(mut self, side: Side, list: &str) -> Fixture {
         let current = format!("1/{list}/{list}//").parse().unwrap();
-        let state =
-            layout::LayoutState { group: side.as_str().into(), current, phase: layout::Phase::Stable };
+        let state = queue_list::LayoutState {
+            group: side.as_str().into(),
+            current,
+            phase: queue_list::Phase::Stable,
+        };
         let attributes = &mut self.group(side).topics.get_mut("T").unwrap().attributes;
         attributes.extend(state.attributes());
-        attributes.insert(layout::declared::ORDERED.into(), "true".into());
+        attributes.insert(queue_list::declared::ORDERED.into(), "true".into());
         self
     }
 
@@ -539,7 +542,7 @@ fn moving(old: i32, new: i32) -> Fixture {
         .get_mut("T")
         .unwrap()
         .attributes
-        .insert(layout::declared::ORDERED.into(), "true".into());
+        .insert(queue_list::declared::ORDERED.into(), "true".into());
     fixture.with(|w| w.options.ordered.insert("T".into()))
 }
 

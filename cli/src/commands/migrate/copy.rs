@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use layout::declared::{self, ORDERED, is_gantry_attribute};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::RETRY_PREFIX;
+use queue_list::declared::{self, ORDERED, is_gantry_attribute};
 
 use super::held::Held;
 use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions};

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::topic_settings::list_state;
-use layout::declared::{self, ORDERED};
-use layout::{Layout, LayoutState, Phase};
 use members::backlog::Unread;
 use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::HALF_TOPIC;
+use queue_list::declared::{self, ORDERED};
+use queue_list::{Layout, LayoutState, Phase};
 
 use super::snapshot::{Group, Side, Snapshot, StageOptions};
 use super::step::{Action, Change, Condition, Step, abbreviate_list};

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use layout::declared::needs_list;
 use protocol::names::{REPLY_SUFFIX, RETRY_PREFIX};
+use queue_list::declared::needs_list;
 
 use super::proxies::HEARTBEAT_TOPIC;
 use super::record::Order;

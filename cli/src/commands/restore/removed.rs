@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::bail;
-use layout::{Layout, LayoutState};
 use protocol::bodies::topic_restore::{InspectedTopic, RestoreTask};
+use queue_list::{Layout, LayoutState};
 
 use super::jobs::{Job, Restore};
 

@@ -14,13 +14,13 @@ use client::routes::{Route, Routes};
 use client::topic_settings::{
     MESSAGE_TYPES, PERMISSIONS, RESERVE_TIME, list_state, message_type, permission, without_list_state,
 };
-use layout::declared::{self, ORDERED};
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::names::{MAX_TOPIC, illegal_character};
+use queue_list::declared::{self, ORDERED};
 use serde_json::json;
 
-use super::{other_attributes, queue_list, scope};
+use super::{fixed_list, other_attributes, scope};
 use crate::commands::by_result;
 use crate::confirm::Confirm;
 use crate::name_server::{wait_for_route, wait_until_known};
@@ -90,7 +90,7 @@ pub async fn run(
     let existing = Vec::from_iter(preview.on.iter().filter_map(|on| on.before.as_ref()));
     let accepts_list = existing.iter().all(|config| declared::ordered(&config.attributes) != Some(false));
     if !list_groups.is_empty() && !existing.is_empty() && accepts_list {
-        queue_list::ensure(routes, &list_groups, topic).await?;
+        fixed_list::ensure(routes, &list_groups, topic).await?;
     }
 
     // This plans again, because queues may have received messages while the user decided.
@@ -100,7 +100,7 @@ pub async fn run(
     // clients later.
     wait_for_route(routes, topic, |route| put.on.iter().all(|on| is_in_route(route, on))).await;
     if declared::ordered(&update.attributes) == Some(true) {
-        queue_list::ensure(routes, &list_groups, topic).await?;
+        fixed_list::ensure(routes, &list_groups, topic).await?;
     }
 
     match format {
@@ -124,7 +124,7 @@ pub async fn run(
     if put.on.iter().any(changes_listed_queue_count) {
         output::note(&format!(
             "gantry: the new queue count takes effect when the operator or gantry up has moved the keys; {}",
-            queue_list::how_to_follow(topic)
+            fixed_list::how_to_follow(topic)
         ));
     }
     if !put.without_master.is_empty() {

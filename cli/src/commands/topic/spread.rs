@@ -7,12 +7,12 @@ use clap::Args;
 use client::broker;
 use client::routes::Routes;
 use client::topic_settings::{is_placed_on, list_state};
-use layout::declared::{self, REBUILD_PREFIX, SPREAD, SPREAD_ALWAYS};
-use layout::{Attributes, Phase};
 use protocol::bodies::topic_config::TopicConfig;
+use queue_list::declared::{self, REBUILD_PREFIX, SPREAD, SPREAD_ALWAYS};
+use queue_list::{Attributes, Phase};
 use serde_json::json;
 
-use super::queue_list::how_to_follow;
+use super::fixed_list::how_to_follow;
 use crate::confirm::Confirm;
 use crate::name_server::find_topic;
 use crate::output::{self, Format};

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use layout::LayoutState;
 use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -12,6 +11,7 @@ use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::reasons::Rejection;
 use protocol::requests::{EncodeExt, Fields, NoFields};
+use queue_list::LayoutState;
 use tokio::time::Instant;
 
 use super::server::{Failure, Request, numeric_field};

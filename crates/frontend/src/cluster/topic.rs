@@ -3,11 +3,11 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use layout::{LayoutState, QueueList};
 use parking_lot::Mutex;
 use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{MESSAGE_TYPE, TopicConfig, perm};
 use protocol::properties::java_hash;
+use queue_list::{LayoutState, QueueList};
 use tokio::time::Instant;
 
 pub struct Topic {
@@ -205,7 +205,7 @@ fn original_list(served: &QueueList, stored: &QueueList) -> Option<QueueList> {
 
 /// Returns whether a broker group has a topic only because every group stores its queue list.
 pub fn only_stores_list(config: &TopicConfig) -> bool {
-    layout::only_stores_list(&config.attributes, config.read_queue_nums, config.write_queue_nums)
+    queue_list::only_stores_list(&config.attributes, config.read_queue_nums, config.write_queue_nums)
 }
 
 pub fn is_readable(broker: &QueueData) -> bool {
@@ -278,7 +278,7 @@ mod tests {
         let state = list.map(|list| LayoutState {
             group: "a".to_owned(),
             current: format!("2/{}///", in_full(list)).parse().unwrap(),
-            phase: layout::Phase::Stable,
+            phase: queue_list::Phase::Stable,
         });
         TopicConfig {
             attributes: state.iter().flat_map(LayoutState::attributes).collect(),

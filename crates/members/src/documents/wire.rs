@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use layout::LayoutState;
-use layout::declared::{self, ORDERED, PLACEMENT, SPREAD, SPREAD_ALWAYS};
 use planner::documents::{Acl, Group, Password, Rule, Topic, User};
 use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
 use protocol::bodies::subscription_group::{GroupRetryPolicyType, SubscriptionGroupConfig};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::signature::Secret;
+use queue_list::LayoutState;
+use queue_list::declared::{self, ORDERED, PLACEMENT, SPREAD, SPREAD_ALWAYS};
 
 use crate::drain::MESSAGE_TYPE;
 use crate::quotas;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use client::{Client, Connections, broker, queue_layouts};
 use futures::future::join_all;
-use layout::{LayoutState, is_state_attribute};
 use planner::queue_lists::{ChangeKind, ListChange, ListWrite};
 use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
+use queue_list::{LayoutState, is_state_attribute};
 use tokio::time::{Instant, sleep};
 
 use super::readers::{self, ClosingQueues, Pause, PauseStep, Source};

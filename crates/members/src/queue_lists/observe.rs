@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use client::{Client, Connections, queue_layouts};
 use futures::future::join_all;
-use layout::{LayoutState, declared};
 use planner::observed::Observation;
 use planner::queue_lists::{MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
 use protocol::bodies::queue_layout::TopicNames;
 use protocol::bodies::topic_config::{TopicConfig, perm};
+use queue_list::{LayoutState, declared};
 use tokio::time::timeout;
 use tracing::debug;
 

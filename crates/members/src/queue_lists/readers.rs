@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use admin::transactions::{self, Open};
 use client::{Client, Connections, now_ms, queue_layouts, replica, survey};
-use layout::LayoutState;
 use planner::observed::{GroupState, MQTT_SESSIONS};
 use planner::queue_lists::{OPEN_TRANSACTIONS, ObservedTopics};
 use protocol::bodies::open_transactions::OpenTransaction;
 use protocol::bodies::queue_layout::PauseQueues;
+use queue_list::LayoutState;
 
 use crate::Groups;
 use crate::drain::remaining::{Bounds, Reader, Snapshot, Topic};

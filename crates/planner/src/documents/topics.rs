@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use layout::declared::format_placement;
 use manifest::documents::{MessageType, Permission, PlacementType, Queues, TopicSpec};
 use manifest::units::{format_duration, parse_duration};
+use queue_list::declared::format_placement;
 
 use super::{Change, Comparison, Master, Reason, Topic, age, difference, missing};
 use crate::observed::GroupState;

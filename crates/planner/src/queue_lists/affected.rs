@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use layout::declared::SPREAD_ALWAYS;
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{MAX_LISTED_TOPICS, TopicGroups, TopicsStatus};
 use manifest::documents::{Document, MessageType, PlacementType, Spec};
+use queue_list::declared::SPREAD_ALWAYS;
 
 use super::Input;
 use crate::observed::GroupState;

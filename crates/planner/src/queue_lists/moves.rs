@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use layout::{Layout, LayoutState, Phase};
+use queue_list::{Layout, LayoutState, Phase};
 
 use super::topic::{Host, Topic};
 use super::{

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use layout::LayoutState;
+use queue_list::LayoutState;
 
 use crate::observed::Observation;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use layout::declared::{REBUILD_PREFIX, SPREAD_ALWAYS};
-use layout::{Layout, QueueList};
+use queue_list::declared::{REBUILD_PREFIX, SPREAD_ALWAYS};
+use queue_list::{Layout, QueueList};
 
 use super::topic::{Host, Topic};
 use crate::observed::GroupState;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use layout::{Layout, LayoutState, Phase};
+use queue_list::{Layout, LayoutState, Phase};
 
 use super::{BrokerGroup, Input, ListWrite, MasterTopics, NameServerLists, TopicCopy};
 use crate::observed::{GroupState, Observation};

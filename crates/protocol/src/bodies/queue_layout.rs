@@ -1,4 +1,4 @@
-//! Gantry's requests about the fixed queue lists of ordered topics. The crate `layout` has the format of the attributes.
+//! Gantry's requests about the fixed queue lists of ordered topics. The crate `queue-list` has the format of the attributes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use archive::stranded::receipts::Settled;
-use layout::LayoutState;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::bodies::topic_restore::RESTORING;
 use protocol::codes::ResponseCode;
@@ -13,6 +12,7 @@ use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::{HALF_TOPIC, SCHEDULE_TOPIC, TIMER_TOPIC, is_group_topic};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::timer::RecallHandle;
+use queue_list::LayoutState;
 use store::Batch;
 
 use super::message::{Kind, Message};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use layout::{Layout, LayoutState, QueueList};
 use planner::observed::{GroupState, Observation};
 use planner::queue_lists::{LateReader, ListWrite, MasterTopics, NameServerLists, ObservedTopics, TopicCopy};
+use queue_list::{Layout, LayoutState, QueueList};
 
 use super::Mutant;
 use crate::model::Random;

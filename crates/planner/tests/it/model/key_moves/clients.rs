@@ -1,6 +1,6 @@
 //! Producers that share keys and fetch their routes at different times, and one consumer group.
 
-use layout::QueueList;
+use queue_list::QueueList;
 
 use super::brokers::{Cluster, name};
 use crate::model::Random;

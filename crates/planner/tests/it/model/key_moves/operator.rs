@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use layout::{LayoutState, Phase};
 use planner::observed::GroupState;
 use planner::queue_lists::{BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange};
+use queue_list::{LayoutState, Phase};
 use testkit::campaign::is_replay;
 
 use super::Mutant;

@@ -169,10 +169,10 @@ fn a_copy_of_the_cluster_with_other_broker_names_keeps_its_keys() {
     let mut scenario = Scenario::new();
     for (index, broker) in &mut scenario.cluster.brokers {
         let current = "1/old-0:4;old-1:4/old-0:4;old-1:4//".parse().unwrap();
-        broker.topic.state = Some(layout::LayoutState {
+        broker.topic.state = Some(queue_list::LayoutState {
             group: format!("old-{index}"),
             current,
-            phase: layout::Phase::Stable,
+            phase: queue_list::Phase::Stable,
         });
     }
     scenario.run();
@@ -208,7 +208,9 @@ fn a_paused_cluster_starts_no_move_but_opens_the_queues_of_one_that_is_settling(
     paused["spec"]["paused"] = true.into();
     scenario.world.manifest = manifest::read(&paused).unwrap();
 
-    for (phase, steps) in [(layout::Phase::Stable, 0), (layout::Phase::Settling { since: Some(0) }, 1)] {
+    for (phase, steps) in
+        [(queue_list::Phase::Stable, 0), (queue_list::Phase::Settling { since: Some(0) }, 1)]
+    {
         for broker in scenario.cluster.brokers.values_mut() {
             broker.topic.write_queues = 8;
             broker.topic.state.as_mut().unwrap().phase = phase.clone();

@@ -8,8 +8,8 @@ use admin::topics::{Admin, find_topic};
 use client::queue_layouts;
 use client::routes::{Route, Routes};
 use client::topic_settings::list_state;
-use layout::{Layout, LayoutState, Phase, declared};
 use protocol::bodies::queue_layout::SetQueueLayout;
+use queue_list::{Layout, LayoutState, Phase, declared};
 use serde_json::{Value, json};
 
 use super::Configs;
