@@ -3,7 +3,7 @@
 
 mod relay_command;
 
-use broker::settings::live_file::BaseConfig;
+use broker::base::settings::live_file::BaseConfig;
 use broker::{AdminListeners, Config, Listeners, OpenSockets, Sockets};
 use clap::{Parser, Subcommand};
 use daemon::config::{Given, NamesrvVariable, ServerArguments};
@@ -105,7 +105,7 @@ fn main() -> anyhow::Result<()> {
         worker_threads: Some(base.config.worker_threads),
     };
 
-    startup.run_on(broker::runtime::builder(), async |shutdown| {
+    startup.run_on(broker::base::runtime::builder(), async |shutdown| {
         given.log_comments(&base.config.unknown);
         match server.live {
             Some(file) => {

@@ -1,18 +1,18 @@
 //! Differential test of SQL92 filters against Java's implementation, on random cases and on the saved ones. Each
-//! difference is minimized and printed as a line for `broker/src/filter/judged.tsv`.
+//! difference is minimized and printed as a line for `broker/src/base/filter/judged.tsv`.
 
 mod generator;
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{ChildStdin, ChildStdout, Stdio};
 
-use broker::filter::Program;
+use broker::base::filter::Program;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use tests::java;
 use tests::process::KillOnDrop;
 
-const SAVED_CASES: &str = include_str!("../../broker/src/filter/judged.tsv");
+const SAVED_CASES: &str = include_str!("../../broker/src/base/filter/judged.tsv");
 
 /// An expression and the properties of a message, `name=value`.
 #[derive(Clone)]

@@ -1,6 +1,6 @@
 //! Fuzz targets: one per public decoder, with valid seed inputs.
 
-use broker::filter::{Program, parse};
+use broker::base::filter::{Program, parse};
 use protocol::codes::RequestCode;
 use protocol::header::{ExtFields, Serialization};
 use protocol::json::JsonBody;
@@ -285,7 +285,7 @@ fn run_compressed(bytes: &[u8]) {
 
 /// Returns the expressions from the saved cases of the comparison with Java.
 fn filters() -> Vec<Vec<u8>> {
-    let judged = include_str!("../../broker/src/filter/judged.tsv");
+    let judged = include_str!("../../broker/src/base/filter/judged.tsv");
     judged.lines().filter_map(|line| Some(line.split('\t').nth(1)?.replace('␊', "\n").into_bytes())).collect()
 }
 

@@ -10,8 +10,8 @@
 //! | `topic-attributes.jsonl` | a topic's attributes in the last phases of a move | this file |
 //! | `half-message*.bin`, `resolution*.bin` | half messages, each with the op record that resolves it | this file |
 //! | `moved-dead-letter.bin` | a dead letter from a removed broker group | this file |
-//! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/pop/queue_state.rs` |
-//! | `store.json` | a store's identity and features | `broker/src/lifecycle/identity.rs` |
+//! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/messaging/pop_state/queue_state.rs` |
+//! | `store.json` | a store's identity and features | `broker/src/cluster/identity.rs` |
 //! | `local-cluster.json` | the state file of `gantry up`, with a scaled ordered topic and without its objects | `cli/local/src/state_file.rs` |
 //! | `stranded-objects.txt` | the names of two stranded objects and of a marker | `crates/archive/src/stranded.rs` |
 //! | `migration-kv.json` | the KV configuration during a migration | `cli/src/commands/migrate/record.rs` |
@@ -27,8 +27,8 @@ use archive::findings::{Findings, Flaw, Health};
 use archive::roles::{CopyProgress, Saved};
 use archive::sites::silence;
 use archive::snapshot::{Retention, Tables};
-use broker::metadata::{self, Change};
-use broker::transactions::copies::Identity;
+use broker::catalog::metadata::{self, Change};
+use broker::messaging::transactions::copies::Identity;
 use client::message::read_records;
 use client::resend::copy_id;
 use protocol::bodies::read_history::{Filter, FilterUse, Gap, GapCause, ReadHistory};

@@ -26,7 +26,7 @@ fn make_run_builds_the_same_program_for_every_manifest() {
 fn no_server_exports_its_entry_point_as_an_async_fn() {
     let entry_points = workspace().into_iter().map(|member| member.dir.join("src/run.rs"));
     let entry_points = Vec::from_iter(entry_points.filter(|path| path.exists()));
-    assert!(entry_points.contains(&root().join("broker/src/run.rs")), "{entry_points:?}");
+    assert!(entry_points.contains(&root().join("broker/src/server/run.rs")), "{entry_points:?}");
 
     for path in entry_points {
         let text = fs::read_to_string(&path).unwrap();

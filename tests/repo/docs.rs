@@ -165,11 +165,11 @@ fn architecture_page_lists_every_crate_with_its_dependencies() {
 fn dashboard_and_alerts_use_only_existing_metrics() {
     let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
     let servers = [
-        "broker/src/archive/metrics.rs",
-        "broker/src/metrics.rs",
-        "broker/src/metrics/consumer_lag.rs",
-        "broker/src/metrics/losses.rs",
-        "broker/src/mqtt/metrics.rs",
+        "broker/src/cluster/archive/metrics.rs",
+        "broker/src/server/metrics.rs",
+        "broker/src/server/metrics/consumer_lag.rs",
+        "broker/src/server/metrics/losses.rs",
+        "broker/src/messaging/mqtt/metrics.rs",
         "controller/src/metrics.rs",
         "crates/daemon/src/access/usage.rs",
         "crates/daemon/src/tls.rs",
@@ -217,12 +217,12 @@ fn documented_metrics() -> BTreeSet<String> {
 /// Returns the metrics that the servers register, without `_total`.
 fn registered_metrics() -> BTreeSet<String> {
     let files = [
-        "broker/src/archive/metrics.rs",
-        "broker/src/lite/metrics.rs",
-        "broker/src/metrics.rs",
-        "broker/src/metrics/consumer_lag.rs",
-        "broker/src/metrics/losses.rs",
-        "broker/src/mqtt/metrics.rs",
+        "broker/src/cluster/archive/metrics.rs",
+        "broker/src/messaging/lite/metrics.rs",
+        "broker/src/server/metrics.rs",
+        "broker/src/server/metrics/consumer_lag.rs",
+        "broker/src/server/metrics/losses.rs",
+        "broker/src/messaging/mqtt/metrics.rs",
         "controller/src/metrics.rs",
         "crates/daemon/src/access.rs",
         "crates/daemon/src/access/usage.rs",

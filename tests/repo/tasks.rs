@@ -22,11 +22,11 @@ const BARE_SPAWNS: [&str; 7] = [
 /// Long-running tasks that do not fit a `Tasks` set. Each is wrapped in `tasks::until`, or has an owner that handles its
 /// return, or is a thread that ends only with its owner or the process.
 const CHECKED_IN_PLACE: &[&str] = &[
-    "broker/src/archive/master.rs",
-    "broker/src/archive/serving.rs",
-    "broker/src/archive/standby.rs",
-    "broker/src/disk_health.rs",
-    "broker/src/name_servers.rs",
+    "broker/src/cluster/archive/master.rs",
+    "broker/src/cluster/archive/serving.rs",
+    "broker/src/cluster/archive/standby.rs",
+    "broker/src/cluster/disk_health.rs",
+    "broker/src/cluster/name_servers.rs",
     "cli/local/src/cluster.rs",
     "cli/local/src/console.rs",
     "cli/local/src/control.rs",
@@ -63,17 +63,17 @@ const CONNECTIONS: &[&str] = &[
 
 /// Tasks that do one piece of work, such as a request, and then return.
 const FINITE_WORK: &[&str] = &[
-    "broker/src/archive/fetches.rs",
-    "broker/src/archive/topic.rs",
-    "broker/src/archive/unsent.rs",
-    "broker/src/connection/forward/replies.rs",
-    "broker/src/connection/forward/upstream.rs",
-    "broker/src/connection/subscription_wait.rs",
-    "broker/src/lite/pop.rs",
-    "broker/src/metrics/sampler.rs",
-    "broker/src/pop/assignment.rs",
-    "broker/src/reads/disk_pool.rs",
-    "broker/src/role/controller_mode/controllers.rs",
+    "broker/src/log/archive/fetches.rs",
+    "broker/src/cluster/archive/topic.rs",
+    "broker/src/cluster/archive/unsent.rs",
+    "broker/src/server/connection/forward/replies.rs",
+    "broker/src/server/connection/forward/upstream.rs",
+    "broker/src/server/connection/subscription_wait.rs",
+    "broker/src/messaging/lite/pop.rs",
+    "broker/src/server/metrics/sampler.rs",
+    "broker/src/messaging/pop/assignment.rs",
+    "broker/src/log/disk_pool.rs",
+    "broker/src/cluster/role/controller_mode/controllers.rs",
     "cli/local/src/kept_ports.rs",
     "controller/src/admin_commands.rs",
     "controller/src/leader.rs",
@@ -122,7 +122,7 @@ fn servers_spawn_bare_tasks_only_in_listed_files() {
 #[test]
 fn servers_block_a_worker_only_through_the_wake_chain() {
     // The first file runs no connection.
-    let allowed = ["broker/src/run.rs", "crates/remoting/src/wake_chain.rs"];
+    let allowed = ["broker/src/server/run.rs", "crates/remoting/src/wake_chain.rs"];
     assert_eq!(
         Vec::from_iter(files_with(&["block_in_place"])),
         allowed,

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-use broker::role::controller_mode::exchange::Request;
+use broker::cluster::role::controller_mode::exchange::Request;
 use controller::election::{self, Decision};
 use controller::liveness::{Liveness, Now, View};
 use controller::state::{Applied, Command, Elect, Group, State};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use broker::role::controller_mode::exchange::Accepted;
-use broker::role::controller_mode::history;
-use broker::role::controller_mode::standing::{advance_set, inform_set};
+use broker::cluster::role::controller_mode::history;
+use broker::cluster::role::controller_mode::standing::{advance_set, inform_set};
+use broker::log::role::failover::Accepted;
 use protocol::bodies::failover::{Assignment, MemberId};
 use replication::sync_set::{LocalOffsets, SetChange, SyncSet};
 use replication::wire::Hello;

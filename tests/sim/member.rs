@@ -4,14 +4,13 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use broker::role::TargetRole;
-use broker::role::controller_mode::decide::{
-    RoleGrant, UncleanMark, decide_target_role, decide_unclean_mark,
+use broker::cluster::role::controller_mode::decide::{UncleanMark, decide_target_role, decide_unclean_mark};
+use broker::cluster::role::controller_mode::exchange::{
+    Condition, ControllerError, Exchange, Identity, Request, Step, Successors,
 };
-use broker::role::controller_mode::exchange::{
-    Accepted, Condition, ControllerError, Exchange, Identity, Request, Step, Successors,
-};
-use broker::role::controller_mode::standing::{Acting, Tracker};
+use broker::cluster::role::controller_mode::standing::{Acting, Tracker};
+use broker::log::role::failover::Accepted;
+use broker::log::role::{RoleGrant, TargetRole};
 use protocol::bodies::failover::{Assignment, MemberId};
 use store::disk::memory::MemoryDisk;
 use store::{RoleGeneration, Scrub};

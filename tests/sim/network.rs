@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use broker::role::controller_mode::exchange::Request;
+use broker::cluster::role::controller_mode::exchange::Request;
 use protocol::bodies::failover::{Assignment, MemberId};
 use replication::epochs::History;
 use replication::wire::Hello;

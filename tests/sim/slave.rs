@@ -1,8 +1,8 @@
 //! Simulated slave: promises the master's epoch, truncates its log as the production code decides, replicates and
 //! reports its offset.
 
-use broker::role::controller_mode::decide::RoleGrant;
-use broker::role::controller_mode::history;
+use broker::cluster::role::controller_mode::history;
+use broker::log::role::RoleGrant;
 use protocol::bodies::failover::MemberId;
 use replication::epochs::{History, Rejoin, decide_rejoin};
 use replication::wire::Hello;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use broker::role::controller_mode::history;
+use broker::cluster::role::controller_mode::history;
 use protocol::bodies::failover::MemberId;
 use replication::epochs::History;
 use store::Scrub;

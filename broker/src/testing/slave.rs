@@ -8,7 +8,7 @@ use remoting::handler::{Handler, HandlerService};
 use store::disk::memory::MemoryDisk;
 use tokio::sync::watch;
 
-use crate::broker::Broker;
+use crate::server::broker::Broker;
 use crate::testing::broker;
 
 /// Opens a slave.

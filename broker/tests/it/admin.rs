@@ -61,14 +61,23 @@ async fn remoting_group_on_a_fifo_topic_is_reported_once_unless_it_locks_queues(
         wire.call(RequestCode::HEART_BEAT, &[], beat.as_bytes()).await;
         broker.offsets.set(group, "T", 0, 0);
     }
-    let (readers, start) = (broker::reads::unordered::UnorderedReaders::default(), Instant::now());
+    let (readers, start) =
+        (broker::messaging::consumption::unordered::UnorderedReaders::default(), Instant::now());
     let at = |seconds| start + Duration::from_secs(seconds);
-    assert_eq!(readers.scan(broker, at(0)), [""; 0]);
+    assert_eq!(readers.scan(&broker.consumption_context, at(0)), [""; 0]);
     broker.locks.lock("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
-    assert_eq!(readers.scan(broker, at(60)), [client::topic_settings::unordered_warning("concurrent", "T")]);
-    assert_eq!(readers.scan(broker, at(70)), [""; 0]);
     assert_eq!(
-        ["concurrent", "orderly"].map(|group| readers.contains(broker, group, "T", at(70))),
+        readers.scan(&broker.consumption_context, at(60)),
+        [client::topic_settings::unordered_warning("concurrent", "T")]
+    );
+    assert_eq!(readers.scan(&broker.consumption_context, at(70)), [""; 0]);
+    assert_eq!(
+        ["concurrent", "orderly"].map(|group| readers.contains(
+            &broker.consumption_context,
+            group,
+            "T",
+            at(70)
+        )),
         [true, false]
     );
 }

@@ -94,8 +94,8 @@ async fn primary(broker: &ManagedBroker) -> Wire {
 
 /// Waits until the archive has everything, and returns a time at which it had no more.
 async fn archived(broker: &ManagedBroker, wire: &mut Wire) -> i64 {
-    let time_ms = broker::clock::now_ms();
-    until("the next millisecond", || broker::clock::now_ms() > time_ms + 1).await;
+    let time_ms = broker::base::clock::now_ms();
+    until("the next millisecond", || broker::base::clock::now_ms() > time_ms + 1).await;
     // An idle master would confirm that time only a minute later.
     assert_eq!(wire.put("Clock", "tick", "").await.code, ResponseCode::SUCCESS);
     let has_all =

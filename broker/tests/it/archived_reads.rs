@@ -9,9 +9,9 @@ use archive::entry::Snapshot;
 use archive::state::Timeline;
 use archive::{Journal, Location};
 use broker::Broker;
-use broker::clock::now_ms;
-use broker::tables::topics::read_write_topic;
-use broker::writes::append;
+use broker::base::clock::now_ms;
+use broker::catalog::tables::topics::read_write_topic;
+use broker::log::writes::append;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::properties;
@@ -67,7 +67,9 @@ fn write_history(dir: &Path, start_ms: i64) -> Vec<(String, u64)> {
     let config = config(dir, &[("mappedFileSizeCommitLog", "80KiB"), ("maxMessageSize", "4KiB")]);
     let store = Store::open(config.store(), Arc::new(RealDisk)).unwrap();
     let address = "127.0.0.1:1".parse().unwrap();
-    let broker = Broker::new(config, store.clone(), address, broker::metrics::requests()).unwrap();
+    let broker =
+        Broker::new(config, store.clone(), address, broker::server::metrics::requests(), Default::default())
+            .unwrap();
     let topics = ["T", "Idle", "Again", "Empty", "Filler"];
     broker.put_topics(topics.map(|name| read_write_topic(name, 1)).to_vec()).unwrap();
     let mut positions = Vec::new();

@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
-use broker::clock::now_ms;
-use broker::pop::revive;
-use broker::reads::disk_pool::{CONSUMERS, MAX_QUEUED};
-use broker::tables::topics::read_write_topic;
-use broker::writes::append;
+use broker::base::clock::now_ms;
+use broker::catalog::tables::topics::read_write_topic;
+use broker::log::disk_pool::{CONSUMERS, MAX_QUEUED};
+use broker::log::writes::append;
+use broker::messaging::consumption::cascade;
+use broker::messaging::pop::revive;
 use protocol::binary::Binary;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -382,7 +383,7 @@ async fn a_reset_during_a_cold_pop_skips_nothing() {
     let hold = site.disk.hold_reads();
     wire.send(RequestCode::POP_MESSAGE, &pop_fields("2"), b"").await;
     site.until_held(1).await;
-    site.server.broker.reset_offsets("G", "T", &[(0, 3)].into()).unwrap();
+    cascade::reset_offsets(&site.server.broker.consumption_context, "G", "T", &[(0, 3)].into()).unwrap();
 
     drop(hold);
     assert_eq!(wire.response().await.messages(), messages(3..5));
@@ -412,7 +413,7 @@ async fn a_message_acknowledged_during_a_cold_revival_is_not_retried() {
     let hold = site.disk.hold_reads();
     let broker = site.server.broker.clone();
     let round = tokio::task::spawn_blocking(move || {
-        revive::round(&broker.pop_context(), &broker.pop.state(&broker).unwrap(), now_ms() + 100_000)
+        revive::round(&broker.pop_context, &broker.pop.state(&broker).unwrap(), now_ms() + 100_000)
     });
     site.until_held(1).await;
     ack(&mut wire, &popped, 1).await;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::Broker;
-use broker::broker::cascade::DeleteOffsets;
-use broker::clock::now_ms;
-use broker::handlers::admin::offsets::consume_stats;
+use broker::base::clock::now_ms;
+use broker::messaging::consumption::cascade;
+use broker::messaging::consumption::cascade::DeleteOffsets;
+use broker::server::handlers::admin::offsets::consume_stats;
 use daemon::metrics::{Metrics, Sample};
 use protocol::codes::RequestCode;
 use protocol::message::NewRecord;
@@ -25,7 +26,7 @@ const APACHE: &[(&str, &str)] = &[("enableApacheMetrics", "true")];
 
 fn registry(broker: &Arc<Broker>) -> Metrics {
     let metrics = Metrics::new();
-    broker::metrics::register(&metrics, broker, &Arc::default());
+    broker::server::metrics::register(&metrics, broker, &Arc::default());
     metrics
 }
 
@@ -93,9 +94,9 @@ fn pull_group_without_consumers_has_a_lag_until_it_or_its_topic_is_deleted() {
         assert_eq!(lags(&encode(&metrics)), [expected]);
     }
     commit(broker, "H", 0, 0);
-    broker.delete_group("G", DeleteOffsets::No).unwrap();
+    cascade::delete_group(&broker.consumption_context, "G", DeleteOffsets::No).unwrap();
     assert_eq!(lags(&encode(&metrics)), ["H T 4 9h"]);
-    broker.delete_topic("T").unwrap();
+    cascade::delete_topic(&broker.consumption_context, "T").unwrap();
     assert_eq!(lags(&encode(&metrics)), [""; 0]);
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use broker::role::TargetRole;
+use broker::log::role::TargetRole;
 use daemon::metrics::Metrics;
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -132,7 +132,7 @@ async fn metrics_report_delayed_retried_and_dead_lettered_messages() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), &[LEVELS]).await;
     let (broker, metrics, begun) = (&member.broker, Metrics::new(), Instant::now());
-    broker::metrics::register(&metrics, broker, &Default::default());
+    broker::server::metrics::register(&metrics, broker, &Default::default());
     let shows = |lines: &[&str]| {
         let text = metrics.encode();
         for line in lines {
@@ -169,7 +169,7 @@ async fn metrics_report_delayed_retried_and_dead_lettered_messages() {
         "failed_messages_total{group=\"G\"} 2.0",
         "consumed_messages_total{group=\"G\"} 2.0",
     ]);
-    broker::metrics::warnings::refresh(broker, 0);
+    broker::server::metrics::warnings::refresh(broker, 0);
     let info = wire.call(RequestCode::GET_BROKER_RUNTIME_INFO, &[], b"").await;
     let info = String::from_utf8(info.body).unwrap();
     assert!(info.contains("\"attention\":\"DeadLetters: consumers of G moved "), "{info}");

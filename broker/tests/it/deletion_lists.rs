@@ -63,7 +63,7 @@ async fn an_invalid_list_deletes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let server = Unflushed::start(dir.path(), &[]).await;
     let mut wire = server.connect().await;
-    server.broker.put_topic(broker::tables::topics::read_write_topic("A", 1)).unwrap();
+    server.broker.put_topic(broker::catalog::tables::topics::read_write_topic("A", 1)).unwrap();
     server.broker.group_or_create("A").unwrap();
 
     let too_many = vec!["A"; 1_001];

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use broker::broker::cascade::DeleteOffsets;
-use broker::clock::now_ms;
-use broker::lite::expiry::{expire, measure};
-use broker::role::TargetRole;
+use broker::base::clock::now_ms;
+use broker::log::role::TargetRole;
+use broker::messaging::consumption::cascade;
+use broker::messaging::consumption::cascade::DeleteOffsets;
+use broker::messaging::lite::expiry::{expire, measure};
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -365,11 +366,11 @@ async fn subscriptions_choose_their_offset_are_replaced_and_lapse() {
     c.control_ok("COMPLETE_REMOVE", &[]).await;
     assert_eq!(c.drain().await, "");
     c.subscribe(&["a"]).await;
-    expire(&member.broker.lite_context(), now_ms() + 4 * MINUTE).unwrap();
+    expire(&member.broker.lite_context, now_ms() + 4 * MINUTE).unwrap();
     assert_eq!(c.drain().await, "");
     c.subscribe(&["b"]).await;
     c.subscribe(&["a"]).await;
-    expire(&member.broker.lite_context(), now_ms()).unwrap();
+    expire(&member.broker.lite_context, now_ms()).unwrap();
     assert_eq!(c.drain().await, both);
 }
 
@@ -457,20 +458,20 @@ async fn expired_lite_topic_stays_deleted_and_its_slot_is_reused_clean() {
     let settings = [("maxLmqConsumeQueueNum", "1")];
     let (_dir, member, mut c) = start(&settings, WILDCARD).await;
     c.send(&[("a", "p"), ("a", "q")]).await;
-    expire(&member.broker.lite_context(), now_ms() + 9999 * MINUTE).unwrap();
+    expire(&member.broker.lite_context, now_ms() + 9999 * MINUTE).unwrap();
     create_parent(&member, &[("lite.topic.expiration", "1")]);
-    expire(&member.broker.lite_context(), now_ms() + 5 * MINUTE).unwrap();
+    expire(&member.broker.lite_context, now_ms() + 5 * MINUTE).unwrap();
     assert_eq!(c.send_batch(&["a", "b"]).await, ResponseCode::LMQ_QUOTA_EXCEEDED);
     assert_eq!(c.wire.pull("T", "0", "*", "0").await.messages().len(), 2, "nothing of it is stored");
     c.subscribe(&[]).await;
     let batch = c.pop(&[]).await;
     c.ack(&batch[..1]).await;
-    expire(&member.broker.lite_context(), now_ms() + 16 * MINUTE).unwrap();
+    expire(&member.broker.lite_context, now_ms() + 16 * MINUTE).unwrap();
     assert_eq!(c.call_with_handle(RequestCode::ACK_MESSAGE, &batch[1], &[]).await, ResponseCode::NO_MESSAGE);
     c.send(&[("a", "r")]).await;
     c.subscribe(&[]).await;
     assert_eq!(texts(&c.pop(&[]).await), "a 0 r");
-    expire(&member.broker.lite_context(), now_ms() + 16 * MINUTE).unwrap();
+    expire(&member.broker.lite_context, now_ms() + 16 * MINUTE).unwrap();
     let (member, mut c) = restart(member, &settings).await;
     c.send(&[("b", "s")]).await;
     let (_member, mut c) = restart(member, &settings).await;
@@ -481,14 +482,14 @@ async fn expired_lite_topic_stays_deleted_and_its_slot_is_reused_clean() {
 async fn deleting_a_parent_deletes_its_lite_topics_and_deleting_a_group_its_offsets() {
     let (_dir, member, mut c) = start(&[], WILDCARD).await;
     c.send(&[("a", "old"), ("b", "old")]).await;
-    member.broker.delete_topic("T").unwrap();
+    cascade::delete_topic(&member.broker.consumption_context, "T").unwrap();
     create_parent(&member, &[]);
     c.send(&[("a", "p"), ("a", "q")]).await;
     let (member, mut c) = restart(member, &[]).await;
     let batch = c.pop(&[]).await;
     assert_eq!(texts(&batch), "a 0 p, a 1 q");
     c.ack(&batch[..1]).await;
-    member.broker.delete_group("G", DeleteOffsets::No).unwrap();
+    cascade::delete_group(&member.broker.consumption_context, "G", DeleteOffsets::No).unwrap();
     create_group(&member, WILDCARD);
     c.subscribe(&[]).await;
     assert_eq!(c.drain().await, "a 0 p, a 1 q");
@@ -516,7 +517,7 @@ async fn retention_takes_messages_and_frees_slots_even_where_a_pointer_outlives_
         store.begin() == SEGMENT
     })
     .await;
-    expire(&member.broker.lite_context(), now_ms()).unwrap();
+    expire(&member.broker.lite_context, now_ms()).unwrap();
     c.send(&[("c", "new")]).await;
     let (_member, mut c) = restart(member, &settings).await;
     assert_eq!(c.drain().await, "a 2 kept, c 0 new");
@@ -603,7 +604,7 @@ async fn tools_see_lite_topics_subscribers_and_lag() {
     let group: LiteGroupInfo = c.query(RequestCode::GET_LITE_GROUP_INFO, &fields[..5]).await;
     let top: Vec<_> = group.lag_count_top_k.iter().map(|lag| (&*lag.lite_topic, lag.lag_count)).collect();
     assert_eq!((group.total_lag_count, group.unread_count, top), (3, 4, vec![("b", 2)]));
-    measure(&member.broker.lite_context()).unwrap();
+    measure(&member.broker.lite_context).unwrap();
     assert_eq!(lags(&scrape(&member.broker)), ["G T 4 0h"]);
 }
 
@@ -611,7 +612,7 @@ async fn tools_see_lite_topics_subscribers_and_lag() {
 async fn lag_age_covers_only_the_lite_topics_that_a_group_consumes() {
     let (_dir, member, mut c) = start(&[], &[]).await;
     let age = || {
-        measure(&member.broker.lite_context()).unwrap();
+        measure(&member.broker.lite_context).unwrap();
         testkit::http::sum(&scrape(&member.broker), "gantry_broker_consumer_lag_seconds", "").unwrap()
     };
     c.send(&[("other", "1")]).await;

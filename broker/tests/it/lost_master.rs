@@ -1,7 +1,7 @@
 //! Tests a master that crashes right after responding. With sync double write, its slave has everything that was
 //! acknowledged and continues from there.
 
-use broker::role::TargetRole;
+use broker::log::role::TargetRole;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded};
 use testkit::campaign::size;

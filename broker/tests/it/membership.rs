@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use broker::Broker;
+use broker::messaging::consumption::cascade;
 use daemon::signals::Shutdown;
 use protocol::bodies::register_broker::RegisterBrokerBody;
 use protocol::bodies::topic_config::TopicConfig;
@@ -173,8 +174,9 @@ impl Member {
         let dir = tempfile::tempdir().unwrap();
         let rest = Unflushed::start(dir.path(), settings).await;
         let (shutdown, (registered, is_registered)) = (Shutdown::new(), watch::channel(false));
-        let run = broker::name_servers::run_lingering;
-        let task = tokio::spawn(run(rest.broker.clone(), registered, shutdown.clone(), linger));
+        let run = broker::cluster::name_servers::run_lingering;
+        let task =
+            tokio::spawn(run(rest.broker.name_server_context.clone(), registered, shutdown.clone(), linger));
         let (broker, address) = (rest.broker.clone(), rest.addr.to_string());
         Self { broker, address, shutdown, registered: is_registered, task, rest, _dir: dir }
     }
@@ -493,7 +495,7 @@ async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topi
     let all = next(&mut received).await.0.len();
     member.broker.put_topic(topic("A")).unwrap();
     assert_eq!(next(&mut received).await, (vec!["A".to_owned()], vec![]));
-    member.broker.delete_topic("A").unwrap();
+    cascade::delete_topic(&member.broker.consumption_context, "A").unwrap();
     assert_eq!(next(&mut received).await, (vec![], vec!["A".to_owned()]));
     member.set("brokerPermission", "4");
     assert_eq!(next(&mut received).await.0.len(), all);

@@ -4,11 +4,12 @@
 use std::time::Instant;
 
 use access::{Account, Mode, Policy};
-use broker::clock::now_ms;
-use broker::pop::revive;
-use broker::tables::topics::read_write_topic;
-use broker::transactions::checks::Round;
-use broker::writes::append;
+use broker::base::clock::now_ms;
+use broker::catalog::tables::topics::read_write_topic;
+use broker::log::writes::append;
+use broker::messaging::consumption::cascade;
+use broker::messaging::pop::revive;
+use broker::messaging::transactions::checks::Round;
 use protocol::bodies::acl::{AclInfo, EntryInfo, PolicyInfo, Quotas, UserInfo};
 use protocol::codes::{RequestCode as Code, ResponseCode};
 use protocol::frame::CommandHead;
@@ -116,11 +117,11 @@ impl Fixture {
 
     fn expire_pops(&self) {
         let broker = &self.server.broker;
-        revive::round(&broker.pop_context(), &broker.pop.state(broker).unwrap(), now_ms() + 60_000);
+        revive::round(&broker.pop_context, &broker.pop.state(broker).unwrap(), now_ms() + 60_000);
     }
 
     fn recreate_bills(&self) {
-        self.server.broker.delete_topic("bills").unwrap();
+        cascade::delete_topic(&self.server.broker.consumption_context, "bills").unwrap();
         self.server.broker.put_topic(read_write_topic("bills", 1)).unwrap();
     }
 }
@@ -316,7 +317,8 @@ async fn transaction_of_a_deleted_topic_is_neither_checked_nor_kept() {
         let f = Fixture::start().await;
         assert_eq!(f.send("owner", Code::SEND_MESSAGE_V2, "bills", "TRAN_MSG=true PGROUP=P").await, OK);
         f.recreate_bills();
-        let (broker, context) = (&f.server.broker, f.server.broker.transaction_context());
+        let broker = &f.server.broker;
+        let context = broker.transaction_context.clone();
         let mut round = Round::begin(&context, now_ms() + age_ms, 0);
         round.send_batch(&context);
         round.end(&context);

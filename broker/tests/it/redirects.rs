@@ -3,9 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use broker::clock::now_ms;
-use broker::connection::moves;
-use broker::connection::redirected::{Review, review};
+use broker::base::clock::now_ms;
+use broker::server::connection::moves;
+use broker::server::connection::redirected::{Review, review};
 use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
 

@@ -279,7 +279,7 @@ async fn ha_status_shows_slave_progress() {
 async fn metrics_show_slave_progress() {
     let (_dir, broker) = start(&[]).await;
     let metrics = daemon::metrics::Metrics::new();
-    broker::metrics::register(&metrics, &broker.broker, &Default::default());
+    broker::server::metrics::register(&metrics, &broker.broker, &Default::default());
     let mut wire = broker.connect().await;
     let mut slave = MockSlave::connect(broker.ha, 0).await;
     // A slave is in sync only after the master has seen it at the end of the log.
@@ -378,10 +378,11 @@ async fn cancellation_of_a_timer_is_acknowledged_only_when_a_slave_has_it() {
     let mut wire = broker.connect().await;
     let mut slave = MockSlave::connect(broker.ha, 0).await;
     slave.acknowledge(&broker.broker, 0).await;
-    broker.broker.put_topic(broker::tables::topics::read_write_topic("T", 1)).unwrap();
+    broker.broker.put_topic(broker::catalog::tables::topics::read_write_topic("T", 1)).unwrap();
 
     // Both arrive in one read, so the timer is not yet in the log when its cancellation is read.
-    let time = format!("TIMER_DELIVER_MS\u{1}{}\u{2}WAIT\u{1}false", broker::clock::now_ms() + 3_600_000);
+    let time =
+        format!("TIMER_DELIVER_MS\u{1}{}\u{2}WAIT\u{1}false", broker::base::clock::now_ms() + 3_600_000);
     let [timer, cancellation] =
         ["UNIQ_KEY", "TIMER_DEL_UNIQKEY"].map(|name| format!("{time}\u{2}{name}\u{1}K"));
     wire.queue(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", &timer), b"x", true);

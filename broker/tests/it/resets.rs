@@ -85,7 +85,7 @@ async fn a_group_is_reset_to_a_time_to_the_beginning_and_to_the_end() {
     let stored = wire.pull("T", "2", "*", "0").await;
     let message::Decoded::Record(last) = message::decode(&stored.body, stored.body.len()) else { panic!() };
     let later = (last.store_timestamp + 1).to_string();
-    until("a millisecond is over", || broker::clock::now_ms() > last.store_timestamp).await;
+    until("a millisecond is over", || broker::base::clock::now_ms() > last.store_timestamp).await;
     wire.put("T", "later", "").await;
     for (timestamp, offset) in [("0", 0), (later.as_str(), 3), ("-1", 4)] {
         let response = reset(&mut wire, &[("timestamp", timestamp)]).await;

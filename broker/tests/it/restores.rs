@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use archive::{Group, Journal, Location, verify};
-use broker::archive::offline;
+use broker::server::offline_restore;
 use protocol::bodies::topic_restore::{RestoreState, TopicRestore};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -72,7 +72,7 @@ impl Fixture {
         self.broker.stop().await;
         let config = config(&self.dir.path().join("store"), &[SEGMENT, MESSAGE]);
         let store = Store::open(config.store(), Arc::new(RealDisk)).unwrap();
-        store.remove_expired(broker::clock::now_ms() + 100 * 3_600_000);
+        store.remove_expired(broker::base::clock::now_ms() + 100 * 3_600_000);
         store.close();
         drop(store);
 
@@ -81,7 +81,7 @@ impl Fixture {
 
     /// Waits until the archive has everything so far, and returns a time after it and before any later record.
     async fn archived(&mut self) -> i64 {
-        let now_ms = broker::clock::now_ms();
+        let now_ms = broker::base::clock::now_ms();
         let is_later = async || {
             self.wire.put("BenchmarkTest", "tick", "").await;
             Journal::load(self.group.clone()).await.unwrap().state().timeline.until_ms > now_ms
@@ -261,8 +261,9 @@ async fn broker_starts_from_a_store_that_was_restored_offline() {
         Journal::load(fixture.group.clone()).await.unwrap().state().clone(),
         fixture.dir.path().join("restored"),
     );
-    let request = offline::Request { dir: &dir, time_ms: Some(time_ms), allows_missing_messages: false };
-    let restored = offline::restore(&fixture.group, state, request, &mut |_, _| {}).await.unwrap();
+    let request =
+        offline_restore::Request { dir: &dir, time_ms: Some(time_ms), allows_missing_messages: false };
+    let restored = offline_restore::restore(&fixture.group, state, request, &mut |_, _| {}).await.unwrap();
     assert_eq!(store::check::check(&RealDisk, &dir).unwrap().problems, [""; 0]);
 
     let settings = Vec::from_iter(restored.settings.iter().map(|(key, value)| (*key, value.as_str())));
@@ -294,8 +295,9 @@ async fn offline_restore_continues_after_a_pack_has_replaced_its_chunks() {
     fixture.group.delete(&chunk.name).await.unwrap();
 
     let dir = fixture.dir.path().join("restored");
-    let request = offline::Request { dir: &dir, time_ms: Some(time_ms), allows_missing_messages: false };
-    offline::restore(&fixture.group, outdated.clone(), request, &mut |_, _| {}).await.unwrap();
+    let request =
+        offline_restore::Request { dir: &dir, time_ms: Some(time_ms), allows_missing_messages: false };
+    offline_restore::restore(&fixture.group, outdated.clone(), request, &mut |_, _| {}).await.unwrap();
     let broker = Running::start(&dir, &[SEGMENT, MESSAGE]).await;
     assert_eq!(numbers(&mut broker.connect().await, "T").await, [0]);
     broker.stop().await;
@@ -318,8 +320,8 @@ async fn offline_restore_begins_after_unrecorded_damage_only_on_request() {
 
     let restore = async |name, allows_missing_messages| {
         let dir = fixture.dir.path().join(name);
-        let request = offline::Request { dir: &dir, time_ms: None, allows_missing_messages };
-        offline::restore(&fixture.group, state.clone(), request, &mut |_, _| {}).await
+        let request = offline_restore::Request { dir: &dir, time_ms: None, allows_missing_messages };
+        offline_restore::restore(&fixture.group, state.clone(), request, &mut |_, _| {}).await
     };
     let refusal = restore("refused", false).await.err().unwrap().to_string();
     assert!(refusal.contains("--allow-missing-messages"), "{refusal}");

@@ -203,7 +203,7 @@ async fn metrics_show_the_times_of_the_tail_lock() {
     let dir = tempfile::tempdir().unwrap();
     let running = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
     let metrics = daemon::metrics::Metrics::new();
-    broker::metrics::register(&metrics, &running.broker, &Default::default());
+    broker::server::metrics::register(&metrics, &running.broker, &Default::default());
 
     // The store times one append in 64.
     let mut wire = running.connect().await;

@@ -1,6 +1,6 @@
 //! Tests a slave from a client's view: what it rejects, what it serves, and when it redirects to the master.
 
-use broker::role::slave::{Addresses, SlaveLink};
+use broker::log::role::link::{Addresses, SlaveLink};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
@@ -220,7 +220,7 @@ async fn suspended_pull_keeps_its_offset_when_a_slave_resets_its_log() {
 async fn metrics_show_slave_lag() {
     let (_dir, broker) = start(&[]).await;
     let metrics = daemon::metrics::Metrics::new();
-    broker::metrics::register(&metrics, &broker.broker, &Default::default());
+    broker::server::metrics::register(&metrics, &broker.broker, &Default::default());
     link(&broker).progress().on_master_end(broker.store.written() + 7);
     let text = metrics.encode();
     for line in [

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::connection::session::BrokerService;
-use broker::role::Role;
+use broker::log::role::Role;
+use broker::server::connection::session::BrokerService;
 use broker::{Broker, Config, Listeners};
 use daemon::signals::Shutdown;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -130,7 +130,10 @@ impl Unflushed {
         let store = Store::open(config.store(), disk).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
-        let broker = Arc::new(Broker::new(config, store.clone(), addr, broker::metrics::requests()).unwrap());
+        let broker = Arc::new(
+            Broker::new(config, store.clone(), addr, broker::server::metrics::requests(), Default::default())
+                .unwrap(),
+        );
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let service = Arc::new(BrokerService(broker.clone()));
         tokio::spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped.clone()));

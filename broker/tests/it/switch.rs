@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use broker::name_servers;
-use broker::role::TargetRole;
+use broker::cluster::name_servers;
+use broker::log::role::TargetRole;
 use daemon::signals::Shutdown;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message;
@@ -205,7 +205,11 @@ async fn name_servers_learn_the_new_master_and_pass_it_to_the_old_one() {
     let registering = members.each_ref().map(|member| {
         member.broker.change_settings(&[("namesrvAddr".to_owned(), address.clone())]).unwrap();
         let registered = watch::Sender::new(false);
-        tokio::spawn(name_servers::run(member.broker.clone(), registered, shutdown.clone()))
+        tokio::spawn(name_servers::run(
+            member.broker.name_server_context.clone(),
+            registered,
+            shutdown.clone(),
+        ))
     });
     let [first, second] = &members;
     let known =

@@ -24,13 +24,21 @@ async fn a_list_of_topics_or_groups_is_one_write_on_master_and_slave() {
     broker
         .put_topics(names().map(|topic_name| TopicConfig { topic_name, ..TopicConfig::default() }).collect())
         .unwrap();
-    broker.put_groups(names().map(|name| broker::tables::groups::new_group(&name)).collect()).unwrap();
+    broker
+        .put_groups(names().map(|name| broker::catalog::tables::groups::new_group(&name)).collect())
+        .unwrap();
     let writes = |broker: &broker::Broker| (broker.topics.all().1.counter, broker.groups.all().1.counter);
     assert_eq!(writes(broker), (1, 1));
     let config = config(dirs[1].path(), &[]);
-    let other =
-        broker::Broker::new(config, master.store.clone(), master.addr, broker::metrics::requests()).unwrap();
-    broker::metadata::apply::apply_pending(&other, other.role.link()).unwrap();
+    let other = broker::Broker::new(
+        config,
+        master.store.clone(),
+        master.addr,
+        broker::server::metrics::requests(),
+        Default::default(),
+    )
+    .unwrap();
+    broker::catalog::replay::apply_pending(&other, other.role.link()).unwrap();
     assert_eq!((writes(&other), other.groups.all().0), ((1, 1), broker.groups.all().0));
 }
 

@@ -77,7 +77,7 @@ async fn metrics_count_transaction_outcomes() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), &[]).await;
     let metrics = Metrics::new();
-    broker::metrics::register(&metrics, &member.broker, &Default::default());
+    broker::server::metrics::register(&metrics, &member.broker, &Default::default());
     let mut wire = member.connect().await;
     let mut halves = Vec::new();
     for body in ["paid", "not paid", "nobody knows"] {

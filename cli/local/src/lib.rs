@@ -69,7 +69,7 @@ mod state_file;
 mod supervisor;
 
 pub use addresses::Addresses;
-pub use broker::archive::offline::{Request as StoreRestore, restore as restore_store};
+pub use broker::server::offline_restore::{Request as StoreRestore, restore as restore_store};
 pub use cluster::Cluster;
 pub use event::{ArchiveSummary, Event, Ready};
 pub use member_states::MemberFailed;

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use broker::settings::live_file::BaseConfig;
+use broker::base::settings::live_file::BaseConfig;
 use broker::{AdminListeners, OpenSockets, Sockets};
 use daemon::config::ConfigErrors;
 use daemon::logs::{LOG_FORMATS, LogFormat};
@@ -47,7 +47,8 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
         settings.push((key.to_owned(), store.display().to_string()));
     }
 
-    let runtime = if member.role == Role::Broker { broker::runtime::builder() } else { runtime_builder() };
+    let runtime =
+        if member.role == Role::Broker { broker::base::runtime::builder() } else { runtime_builder() };
     startup(member.role, &settings).run_on(runtime, async |shutdown| {
         let ports = InheritedSockets::from_runner();
         stop_with_the_runner(shutdown.clone());

@@ -5,7 +5,7 @@ mod timers;
 
 use std::collections::BTreeMap;
 
-use broker::metadata::{self, Change};
+use broker::catalog::metadata::{self, Change};
 use protocol::message::{Record, SYS_COMMITTED, SYS_TRANSACTION};
 use protocol::names::{
     CHECK_MAX_TIME_TOPIC, HALF_TOPIC, METADATA_TOPIC, OP_HALF_TOPIC, PROGRESS_TOPIC, SCHEDULE_TOPIC,

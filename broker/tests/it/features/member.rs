@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use broker::connection::session::{BrokerService, BrokerSession};
-use broker::metadata::apply;
-use broker::schedule::retention;
+use broker::catalog::replay;
+use broker::messaging::retention;
+use broker::server::connection::session::{BrokerService, BrokerSession};
 use broker::{Broker, Config};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -64,8 +64,10 @@ pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<
     };
     let store = Store::open(store, disk).unwrap();
     let address = "127.0.0.1:10911".parse().unwrap();
-    let broker = Arc::new(Broker::new(config, store, address, broker::metrics::requests()).unwrap());
-    apply::recover(&broker).unwrap();
+    let broker = Arc::new(
+        Broker::new(config, store, address, broker::server::metrics::requests(), Default::default()).unwrap(),
+    );
+    replay::recover(&broker).unwrap();
     // Before anything is removed.
     retention::update_hold(&broker);
     // Acts as if a slave had joined, so that topic changes are written to the log.
@@ -88,7 +90,7 @@ pub fn promote(dir: &Path, disk: Arc<dyn Disk>, old: &Store, end: u64, topics: &
     broker.store.append_log(begin, &log, &mut |_, _| ()).unwrap();
     // Acts as a slave that has applied none of the metadata records yet.
     broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
-    apply::prepare_as_master(&broker).unwrap();
+    replay::prepare_as_master(&broker).unwrap();
     broker
 }
 

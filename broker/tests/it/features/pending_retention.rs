@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::schedule::retention;
+use broker::messaging::retention;
 use protocol::codes::RequestCode;
 use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;

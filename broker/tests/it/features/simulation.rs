@@ -8,10 +8,11 @@ use std::path::Path;
 use std::sync::{Arc, Barrier};
 
 use broker::Broker;
-use broker::metadata::Change;
-use broker::schedule::delivery::DelayScheduler;
-use broker::schedule::retention;
-use broker::transactions::checks::Round;
+use broker::catalog::metadata::Change;
+use broker::messaging::consumption::cascade;
+use broker::messaging::retention;
+use broker::messaging::schedule::delivery::DelayScheduler;
+use broker::messaging::transactions::checks::Round;
 use protocol::codes::RequestCode;
 use protocol::message::NewRecord;
 use store::Batch;
@@ -235,7 +236,7 @@ impl Simulation {
         if self.broker.store.is_full() {
             return;
         }
-        self.broker.delete_topic(name).unwrap();
+        cascade::delete_topic(&self.broker.consumption_context, name).unwrap();
         self.log_step(format!("deleted {name}"));
     }
 
@@ -311,8 +312,8 @@ impl Simulation {
         if !self.is_checking {
             return self.log_step("transactions wait for the disk");
         }
-        let mut round = Round::begin(&self.broker.transaction_context(), self.now, self.turn);
-        while round.send_batch(&self.broker.transaction_context()) {}
+        let mut round = Round::begin(&self.broker.transaction_context, self.now, self.turn);
+        while round.send_batch(&self.broker.transaction_context) {}
         let mut checked = Vec::new();
         for (group, producer) in self.producers.iter_mut().enumerate() {
             let checks = producer.as_mut().map(Client::take_checks).unwrap_or_default();
@@ -327,7 +328,7 @@ impl Simulation {
         checked.iter().for_each(|half| {
             _ = self.checker.check_counts.entry(half.id).and_modify(|n| *n += 1).or_insert(1)
         });
-        round.end(&self.broker.transaction_context());
+        round.end(&self.broker.transaction_context);
         self.log_step(format!("asked about {:?}", checked.iter().map(|half| half.id).collect::<Vec<_>>()));
         self.verify_round(&checked, matches!(poll_result, Some(Ok(_))));
         for half in checked {
@@ -480,7 +481,7 @@ impl Simulation {
             changes.extend(forgotten);
             Ok(())
         };
-        self.broker.metadata.change(&self.broker, mutate).unwrap();
+        self.broker.change(mutate).unwrap();
         self.checker.read(&self.broker.store, self.now);
         self.log_step("the log goes on");
     }

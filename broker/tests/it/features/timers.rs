@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use broker::schedule::retention;
+use broker::messaging::retention;
 use broker::{Broker, Config};
 use protocol::bodies::timer::{TimerCheckpoint, TimerMetrics};
 use protocol::codes::{RequestCode, ResponseCode};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use broker::metadata::apply;
-use broker::pop::pop_message::PopRequest;
-use broker::pop::{ack, revive};
-use broker::writes::append;
+use broker::catalog::replay;
+use broker::log::writes::append;
+use broker::messaging::pop::pass::PopRequest;
+use broker::messaging::pop::{ack, revive};
 use broker::{Broker, Config};
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::ResponseCode;
@@ -97,7 +97,7 @@ impl Fixture {
 
     pub fn empty(settings: Settings) -> Fixture {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        Fixture::open(dir, MemoryDisk::new(64 << 20), settings, broker::clock::now_ms())
+        Fixture::open(dir, MemoryDisk::new(64 << 20), settings, broker::base::clock::now_ms())
     }
 
     fn open(dir: TempDir, memory: MemoryDisk, settings: Settings, now: i64) -> Fixture {
@@ -113,7 +113,10 @@ impl Fixture {
             (Config::from_properties(&pairs).unwrap(), FaultyDisk::new(Arc::new(memory.clone())));
         let store = Store::open(config.store(), Arc::new(disk.clone())).unwrap();
         let address = "127.0.0.1:1".parse().unwrap();
-        let broker = Arc::new(Broker::new(config, store, address, broker::metrics::requests()).unwrap());
+        let broker = Arc::new(
+            Broker::new(config, store, address, broker::server::metrics::requests(), Default::default())
+                .unwrap(),
+        );
         broker.metadata.enable(&broker.offsets);
         Fixture { broker, disk, now, memory, dir, settings }
     }
@@ -134,7 +137,7 @@ impl Fixture {
         }
         new.broker.store.append_log(0, &log, &mut |_, _| ()).unwrap();
         new.broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
-        apply::prepare_as_master(&new.broker).unwrap();
+        replay::prepare_as_master(&new.broker).unwrap();
         // Slaves also fetch the whole table.
         new.broker.topics.put_all(self.broker.topics.all().0.into_values().collect(), 1).unwrap();
         new.broker.store.flush_now();
@@ -161,9 +164,9 @@ impl Fixture {
 
     /// Pops without long polling, and builds handles as the Java client does.
     pub fn pop(&self, r: &PopMessage<'_>) -> Vec<Delivery> {
-        let response = PopRequest::from_pop(&self.broker.pop_context(), r)
+        let response = PopRequest::from_pop(&self.broker.pop_context, r)
             .unwrap()
-            .pass(&self.broker.pop_context(), self.now)
+            .pass(&self.broker.pop_context, self.now)
             .unwrap()
             .response;
         let (mut rest, mut got, f) = (&response.body[..], Vec::new(), &response.fields);
@@ -189,11 +192,11 @@ impl Fixture {
     }
 
     pub fn ack(&self, got: &Delivery) -> Result<(), ResponseCode> {
-        ack::ack(&self.broker.pop_context(), &got.request(), self.now).map(drop).map_err(|error| error.code)
+        ack::ack(&self.broker.pop_context, &got.request(), self.now).map(drop).map_err(|error| error.code)
     }
 
     fn changed_handle<'a>(&self, got: &'a Delivery, to: &ChangeInvisibleTime) -> Option<Handle<'a>> {
-        let context = self.broker.pop_context();
+        let context = self.broker.pop_context.clone();
         let (new, _) =
             ack::change(&context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
         Some(Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() })
@@ -213,11 +216,9 @@ impl Fixture {
 
     pub fn advance(&mut self, ms: i64) {
         self.now += ms;
-        while revive::round(
-            &self.broker.pop_context(),
-            &self.broker.pop.state(&self.broker).unwrap(),
-            self.now,
-        ) {}
+        while revive::round(&self.broker.pop_context, &self.broker.pop.state(&self.broker).unwrap(), self.now)
+        {
+        }
     }
 
     pub fn save(&self) -> bool {

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use broker::connection::response::HandlerResult;
-use broker::connection::session::{BrokerService, BrokerSession};
-use broker::handlers::resend;
+use broker::messaging::consumption::cascade;
+use broker::messaging::response::HandlerResult;
+use broker::server::connection::session::{BrokerService, BrokerSession};
+use broker::server::handlers::resend;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;
@@ -136,7 +137,7 @@ fn empty_pop_gets_a_specific_response_code() {
         assert_eq!(Client::pops(&fixture, 1, &r).poll_response(), Some(code), "{r:?}");
     }
     let mut waiting = [1, 2].map(|id| Client::pops(&fixture, id, &request("G")));
-    fixture.broker.delete_topic("T").unwrap();
+    cascade::delete_topic(&fixture.broker.consumption_context, "T").unwrap();
     assert_eq!(waiting.each_mut().map(Client::poll_response), [Some(ResponseCode::TOPIC_NOT_EXIST); 2]);
 }
 

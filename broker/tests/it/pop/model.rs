@@ -21,6 +21,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::messaging::consumption::cascade;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::requests::PopMessage;
 use store::disk::faulty::Fault;
@@ -217,11 +218,12 @@ impl Model {
     /// Deletes the topic, or resets the orderly group, which has no retry topic.
     fn delete_or_reset(&mut self, fixture: &Fixture) {
         if self.random.percent(30) {
-            fixture.broker.delete_topic("T").unwrap();
+            cascade::delete_topic(&fixture.broker.consumption_context, "T").unwrap();
             fixture.broker.put_topic(fixture::topic()).unwrap();
             self.states.clear();
         } else {
-            fixture.broker.reset_offsets("Orderly", "T", &[(0, 0)].into()).unwrap();
+            cascade::reset_offsets(&fixture.broker.consumption_context, "Orderly", "T", &[(0, 0)].into())
+                .unwrap();
             self.handles.retain(|got| got.group != "Orderly");
             for (_, state) in
                 self.states.iter_mut().filter(|((group, _), f)| group == "Orderly" && f.queue == 0)

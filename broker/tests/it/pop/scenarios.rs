@@ -1,9 +1,10 @@
 //! Tests POP retries, limits, filters, checkpoints and admin statistics.
 
-use broker::broker::cascade::DeleteOffsets;
-use broker::handlers::admin::offsets::consume_stats;
-use broker::pop::pop_message::PopRequest;
-use broker::pop::{ack, group_start, modes};
+use broker::messaging::consumption::cascade;
+use broker::messaging::consumption::cascade::DeleteOffsets;
+use broker::messaging::pop::pass::PopRequest;
+use broker::messaging::pop::{ack, group_start};
+use broker::server::handlers::admin::offsets::consume_stats;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -80,9 +81,9 @@ fn an_orderly_pop_that_is_repeated_gets_its_batch_again_and_attempts_are_counted
     fixture.ack(&first[0]).unwrap();
     fixture.advance(INVISIBLE_MS);
     let pop_request =
-        PopRequest::from_pop(&fixture.broker.pop_context(), &PopMessage { queue_id: 0, ..attempt("c") })
+        PopRequest::from_pop(&fixture.broker.pop_context, &PopMessage { queue_id: 0, ..attempt("c") })
             .unwrap();
-    let f = pop_request.pass(&fixture.broker.pop_context(), fixture.now).unwrap().response.fields;
+    let f = pop_request.pass(&fixture.broker.pop_context, fixture.now).unwrap().response.fields;
     let texts = [f.start_offset_info, f.msg_offset_info, f.order_count_info].map(Option::unwrap);
     assert_eq!((f.revive_qid, &*texts.join("|")), (999, "0 0 1|0 0 1,2|0 qo0%1 1;0 0 0"));
 }
@@ -116,7 +117,7 @@ fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
     let [bits, consumer_group, source, topic] = ["DQ==", "G", "0", "T"].map(str::to_owned);
     let acks =
         vec![BatchAck { bits, consumer_group, source, topic, pop_time: fixture.now, ..BatchAck::default() }];
-    ack::ack_batch(&fixture.broker.pop_context(), &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
+    ack::ack_batch(&fixture.broker.pop_context, &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
     fixture.broker.store.flush_now();
     assert!(fixture.save());
     let stats_request =
@@ -241,9 +242,9 @@ fn groups_whose_retry_topics_have_one_name_do_not_get_each_others_messages() {
     fixture.pop(&request("G_X"));
     fixture.advance(INVISIBLE_MS);
     assert_eq!(fixture.pop_ids(&PopMessage { topic: "X_T".into(), ..request("G") }), []);
-    fixture.broker.delete_topic("X_T").unwrap();
+    cascade::delete_topic(&fixture.broker.consumption_context, "X_T").unwrap();
     assert_eq!(fixture.pop_ids(&request("G_X")), [(0, 1)]);
-    fixture.broker.delete_group("G_X", DeleteOffsets::Yes).unwrap();
+    cascade::delete_group(&fixture.broker.consumption_context, "G_X", DeleteOffsets::Yes).unwrap();
     assert_eq!(fixture.pop_ids(&request("G_X")), [(0, 0)], "a new group of the name gets no old retries");
 }
 
@@ -257,7 +258,7 @@ fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
         mode: MessageRequestMode::Pop,
         pop_share_queue_num: 2,
     };
-    modes::set(&fixture.broker, &fixture.broker.request_modes, mode.clone()).unwrap();
+    fixture.broker.put_request_mode(mode.clone()).unwrap();
     for next in [fixture.promote(fixture.broker.store.written()), fixture.restart(None)] {
         assert_eq!(next.broker.request_modes.get("Elsewhere", "G").as_ref(), Some(&mode));
     }
@@ -307,14 +308,14 @@ fn a_renewal_keeps_the_handle_across_a_restart_and_never_overrides_the_consumer(
 fn a_group_starts_once_and_not_before_its_last_deletion() {
     const HOUR_MS: i64 = 3_600_000;
     let age = |fixture: &Fixture, ago_ms: Option<i64>| {
-        let now_ms = broker::clock::now_ms();
+        let now_ms = broker::base::clock::now_ms();
         let start_time = ago_ms.map(|ago_ms| now_ms - ago_ms);
         let r = StartPopGroup { consumer_group: "G".into(), topic: "T".into(), start_time };
-        group_start::start(&fixture.broker.pop_context(), &r, now_ms).unwrap().age
+        group_start::start(&fixture.broker.pop_context, &r, now_ms).unwrap().age
     };
     let hours = |fixture: &Fixture, ago_ms| age(fixture, ago_ms).map(|ms| ms / HOUR_MS);
     let (fixture, pop) = (Fixture::new(&[]), PopMessage { init_mode: POP_AFTER_START, ..request("G") });
-    let context = fixture.broker.pop_context();
+    let context = fixture.broker.pop_context.clone();
     let rejected = PopRequest::from_pop(&context, &pop).unwrap().pass(&context, fixture.now);
     assert_eq!(rejected.err().map(|error| error.code), Some(ResponseCode::QUERY_NOT_FOUND));
     assert_eq!(
@@ -324,6 +325,6 @@ fn a_group_starts_once_and_not_before_its_last_deletion() {
 
     let fixture = fixture.restart(None);
     assert_eq!(hours(&fixture, None), Some(1), "the start time is stored");
-    fixture.broker.delete_group("G", DeleteOffsets::Yes).unwrap();
+    cascade::delete_group(&fixture.broker.consumption_context, "G", DeleteOffsets::Yes).unwrap();
     assert_eq!([None, Some(HOUR_MS)].map(|ago_ms| hours(&fixture, ago_ms)), [None, Some(0)]);
 }

@@ -39,7 +39,7 @@ async fn restored_after_gap(packing: Packing, in_gap: InGap) -> Vec<usize> {
         fixture.wire.create_topic("T", "2", "6").await;
     }
 
-    let written_ms = broker::clock::now_ms();
+    let written_ms = broker::base::clock::now_ms();
     let topic = if in_gap == InGap::Idle { "BenchmarkTest" } else { "T" };
     for n in LATER {
         assert_eq!(fixture.wire.put(topic, &body(n), "").await.code, ResponseCode::SUCCESS);

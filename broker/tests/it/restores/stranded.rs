@@ -5,7 +5,7 @@ use std::fs;
 use std::ops::ControlFlow;
 
 use archive::{reader, stranded};
-use broker::clock::now_ms;
+use broker::base::clock::now_ms;
 use protocol::bodies::archive::ArchiveStatus;
 use protocol::bodies::lite::LiteTopicInfo;
 use protocol::bodies::topic_restore::{RestoreTask, StrandedAction};

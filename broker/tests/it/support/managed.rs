@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use broker::settings::live_file::BaseConfig;
+use broker::base::settings::live_file::BaseConfig;
 use broker::{AdminListeners, RunError, Sockets};
 use client::admin_status::AdminStatus;
 use daemon::signals::Shutdown;

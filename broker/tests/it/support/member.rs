@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use broker::connection::session::BrokerService;
-use broker::lifecycle::identity::Identity;
-use broker::metadata::apply;
-use broker::role;
-use broker::role::slave::{Addresses, SlaveLink};
+use broker::catalog::replay;
+use broker::cluster::identity::Identity;
+use broker::cluster::role;
+use broker::log::role::link::{Addresses, SlaveLink};
+use broker::server::connection::session::BrokerService;
 use broker::{Broker, Config};
 use protocol::header::Serialization;
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
@@ -63,14 +63,22 @@ impl Member {
         config.ha.listen_port = ha.port();
         Identity::open(&config).unwrap();
         let store = Store::open(config.store(), Arc::new(RealDisk)).unwrap();
-        let broker = Arc::new(Broker::new(config, store.clone(), addr, broker::metrics::requests()).unwrap());
-        apply::recover(&broker).unwrap();
+        let broker = Arc::new(
+            Broker::new(config, store.clone(), addr, broker::server::metrics::requests(), Default::default())
+                .unwrap(),
+        );
+        replay::recover(&broker).unwrap();
         store.start().unwrap();
         let (stop, stopped) = watch::channel(false);
         let (service, stats) = (Arc::new(BrokerService(broker.clone())), Arc::<Stats>::default());
         let clients = remoting::serve(clients, service, Limits::default(), stats.clone(), stopped);
         let (stop_role, role_stopped) = watch::channel(false);
-        let role = tokio::spawn(role::transition::run(broker.clone(), Some(slaves), None, role_stopped));
+        let role = tokio::spawn(role::transition::run(
+            broker.role_context.clone(),
+            Some(slaves),
+            None,
+            role_stopped,
+        ));
         Member {
             broker,
             addr,

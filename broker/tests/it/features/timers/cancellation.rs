@@ -93,7 +93,7 @@ fn a_timer_whose_time_a_java_master_has_rounded_is_cancelled() {
             "REAL_TOPIC\u{1}A\u{2}REAL_QID\u{1}0\u{2}UNIQ_KEY\u{1}{id}\u{2}TIMER_OUT_MS\u{1}{rounded}"
         );
         let record = NewRecord { properties, ..NewRecord::of(TIMER_TOPIC, 0, id.as_bytes()) };
-        broker::writes::append::push(&mut batch, scenario.broker.system_queue(TIMER_TOPIC, 0), &record);
+        broker::log::writes::append::push(&mut batch, scenario.broker.system_queue(TIMER_TOPIC, 0), &record);
     }
     scenario.broker.store.append(&mut batch, BEGIN).unwrap();
 

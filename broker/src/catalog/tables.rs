@@ -1,0 +1,25 @@
+//! The broker's state other than messages. No table knows the [`super::state::Catalog`] that holds it.
+//!
+//! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
+//!   each tenant holds of them
+//! - In memory only: [`clients`], [`callers`], [`inquiries`], [`locks`], [`readers`], [`requesters`], [`stalls`], and
+//!   pending offset [`resets`]
+
+pub mod callers;
+pub mod clients;
+pub mod groups;
+pub mod inquiries;
+pub mod locks;
+pub mod offsets;
+pub mod readers;
+pub mod request_modes;
+pub mod requesters;
+pub mod resets;
+pub mod stalls;
+pub mod subscriptions;
+pub mod topics;
+pub mod usage;
+pub mod users;
+
+/// Maximum size of an encoded topic or group, so that it fits in a record.
+pub const MAX_CONFIG: usize = 32 << 10;

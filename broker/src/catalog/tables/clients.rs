@@ -1,0 +1,603 @@
+//! Connected producers and consumers by group, built from their heartbeats. A client is removed when its connection
+//! closes or its heartbeats stop. Consumers are notified of every change in their group. See "Heartbeats" in
+//! docs/internals/protocol.md.
+
+mod presence;
+mod proxied;
+mod registration;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use protocol::bodies::connection::{
+    Connection, ConsumerConnection, ProducerConnection, ProducerInfo, ProducerTableInfo,
+};
+use protocol::bodies::heartbeat::{
+    ConsumeFromWhere, ConsumeType, HeartbeatData, MessageModel, SubscriptionData,
+};
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead};
+use protocol::header::{Header, Serialization, language_name};
+use protocol::requests::ConsumerGroup as ConsumerGroupHeader;
+use remoting::{Mailbox, Peer};
+
+use crate::base::budget::{Budget, Reservation};
+use crate::base::error::ResponseError;
+
+/// Maximum length of a client id in bytes. Java's consist of an address and an instance name.
+pub const MAX_CLIENT_ID: usize = 1024;
+
+/// Checks the length of a client id that is to be stored.
+///
+/// # Errors
+/// It is longer than [`MAX_CLIENT_ID`].
+pub fn check_id(id: &str) -> Result<(), ResponseError> {
+    if id.len() > MAX_CLIENT_ID {
+        let remark =
+            format!("client id of {} bytes is more than {MAX_CLIENT_ID}; shorten instanceName", id.len());
+        return Err(ResponseError::invalid(remark));
+    }
+    Ok(())
+}
+
+/// Registry of connected producers and consumers.
+pub struct Clients {
+    budget: Budget,
+    /// Separate from `budget`, because one proxy registers the clients of many users.
+    proxied_budget: Budget,
+    inner: Mutex<Inner>,
+    /// Lock order: this one before `inner`.
+    proxied: Mutex<proxied::Proxied>,
+    /// What the proxies observe of their clients.
+    pub presence: Mutex<presence::PresenceTable>,
+}
+
+#[derive(Default)]
+struct Inner {
+    consumers: HashMap<String, Consumers>,
+    producers: HashMap<String, Members>,
+    /// Consumer and producer groups of each connection.
+    of_connection: HashMap<u64, (HashSet<String>, HashSet<String>)>,
+}
+
+/// A consumer group as described by the latest heartbeat of any member.
+struct Consumers {
+    consume_type: ConsumeType,
+    message_model: MessageModel,
+    from_where: ConsumeFromWhere,
+    subscriptions: BTreeMap<String, SubscriptionData>,
+    members: Members,
+    /// Covers the group and its subscriptions.
+    reservation: Reservation,
+}
+
+/// The members of a group by connection. Boxed, because even a map with one member has four slots.
+type Members = HashMap<u64, Box<Member>>;
+
+/// Result of sending a request to a producer group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SendOutcome {
+    /// The request was queued for a member.
+    Sent,
+    /// The send queues of all members are full.
+    Busy,
+    /// The group has no connected members.
+    NoMembers,
+    /// No member is authorized to receive the request.
+    Forbidden,
+}
+
+struct Member {
+    /// Id of the client's connection, or of its proxy's.
+    peer: u64,
+    client_id: String,
+    addr: String,
+    language: &'static str,
+    version: i32,
+    mailbox: Arc<Mailbox>,
+    last_seen: Instant,
+    /// The topics in this consumer's own last heartbeat.
+    topics: Vec<String>,
+    reservation: Reservation,
+}
+
+impl Member {
+    fn connection(&self) -> Connection {
+        Connection {
+            client_addr: self.addr.clone(),
+            client_id: self.client_id.clone(),
+            language: self.language.to_owned(),
+            version: self.version,
+        }
+    }
+}
+
+impl Clients {
+    /// Creates an empty registry whose direct clients use `budget`.
+    pub fn new(budget: Budget) -> Clients {
+        Clients {
+            budget,
+            proxied_budget: Budget::new("MAX_PROXIED_BYTES", proxied::MAX_PROXIED_BYTES),
+            inner: Mutex::default(),
+            proxied: Mutex::default(),
+            presence: Mutex::default(),
+        }
+    }
+
+    /// Applies a heartbeat. `notify` returns whether a consumer group's members are notified of changes. Returns
+    /// whether a subscription changed, or is unknown and must be sent in full.
+    ///
+    /// # Errors
+    /// There is no room for a new member or a larger subscription. The rest of the heartbeat is applied.
+    pub fn heartbeat(
+        &self,
+        peer: &Peer,
+        header: &Header<'_>,
+        data: &HeartbeatData,
+        notify: impl Fn(&str) -> bool,
+        now: Instant,
+    ) -> Result<bool, ResponseError> {
+        let member = || Member {
+            peer: peer.id,
+            client_id: data.client_id.clone(),
+            addr: peer.addr.to_string(),
+            language: language_name(header.language),
+            version: header.version,
+            mailbox: peer.mailbox.clone(),
+            last_seen: now,
+            topics: Vec::new(),
+            reservation: Reservation::default(),
+        };
+
+        let mut inner = self.inner.lock();
+        let inner = &mut *inner;
+        let mut changed = false;
+        let mut failure = None;
+        for consumer in &data.consumer_data_set {
+            let (group_changed, unknown) = inner
+                .register_consumer(&self.budget, peer.id, consumer, data.without_sub, member())
+                .map_err(|error| failure = Some(error))
+                .unwrap_or_default();
+            changed |= group_changed || unknown;
+            if group_changed
+                && consumer.message_model == MessageModel::Clustering
+                && notify(&consumer.group_name)
+            {
+                inner.notify_members(&consumer.group_name);
+            }
+        }
+
+        for producer in &data.producer_data_set {
+            failure = inner
+                .register_producer(&self.budget, peer.id, &producer.group_name, member())
+                .err()
+                .or(failure);
+        }
+
+        failure.map_or(Ok(changed), Err)
+    }
+
+    /// Removes a client from the given groups at its own request.
+    pub fn unregister(
+        &self,
+        peer: &Peer,
+        producer_group: Option<&str>,
+        consumer_group: Option<&str>,
+        notify: impl Fn(&str) -> bool,
+    ) {
+        self.inner.lock().unregister(peer.id, producer_group, consumer_group, notify);
+    }
+
+    /// Removes the clients of a closed connection.
+    pub fn closed(&self, connection: u64, notify: impl Fn(&str) -> bool) {
+        self.on_proxy_closed(connection);
+        self.inner.lock().remove(connection, notify);
+    }
+
+    /// Removes clients whose last heartbeat is older than `after`, and closes their connections.
+    pub fn expire(&self, now: Instant, after: Duration, notify: impl Fn(&str) -> bool) {
+        let inner = self.inner.lock();
+        let silent = |m: &Member| now.duration_since(m.last_seen) > after;
+        let mut expired: Vec<(u64, Arc<Mailbox>)> = Vec::new();
+        let consumers = inner.consumers.values().flat_map(|c| &c.members);
+        let producers = inner.producers.values().flatten();
+        for (id, m) in consumers.chain(producers).filter(|(_, m)| silent(m)) {
+            expired.push((*id, m.mailbox.clone()));
+        }
+        drop(inner);
+
+        for (id, mailbox) in expired {
+            self.closed(id, &notify);
+            mailbox.close();
+        }
+    }
+
+    /// Returns the connections that must stay open for every client to remain in its groups. Of a client that has
+    /// several, one is left out, and `turn` selects which.
+    pub fn needed_connections(&self, turn: usize) -> HashSet<u64> {
+        let inner = self.inner.lock();
+        let groups = inner.consumers.values().map(|group| &group.members).chain(inner.producers.values());
+
+        let mut needed = HashSet::new();
+        for members in groups {
+            let mut by_client: HashMap<&str, Vec<u64>> = HashMap::new();
+            for (connection, member) in members {
+                by_client.entry(&member.client_id).or_default().push(*connection);
+            }
+
+            for mut connections in by_client.into_values() {
+                if connections.len() > 1 {
+                    connections.sort_unstable();
+                    connections.remove(turn % connections.len());
+                }
+                needed.extend(connections);
+            }
+        }
+        needed
+    }
+
+    /// Returns whether a client is in a consumer group, directly or through a proxy.
+    pub fn has_consumer(&self, group: &str, client: &str) -> bool {
+        self.with_all(|all| all.iter().any(|table| table.member(group, client).is_some()))
+    }
+
+    /// Returns the ids of the clients among which a group's queues are rebalanced. Excludes clients behind proxies.
+    pub fn consumer_ids(&self, group: &str) -> Vec<String> {
+        let inner = self.inner.lock();
+        let mut ids: Vec<_> = inner
+            .consumers
+            .get(group)
+            .map_or_else(Vec::new, |c| c.members.values().map(|m| m.client_id.clone()).collect());
+        ids.sort();
+        ids.dedup();
+        ids
+    }
+
+    /// Returns the id of a group's consumer on a connection.
+    pub fn client_id_on(&self, connection: u64, group: &str) -> Option<String> {
+        Some(self.inner.lock().consumers.get(group)?.members.get(&connection)?.client_id.clone())
+    }
+
+    /// Returns a group's subscription to a topic: `None` if no member is connected, `Some(None)` if the group does not
+    /// subscribe to the topic.
+    pub fn subscription(&self, group: &str, topic: &str) -> Option<Option<SubscriptionData>> {
+        self.inner.lock().consumers.get(group).map(|c| c.subscriptions.get(topic).cloned())
+    }
+
+    /// Returns each group of remoting push consumers in clustering mode with each topic that it subscribes to.
+    pub fn push_subscriptions(&self) -> Vec<(String, String)> {
+        let inner = self.inner.lock();
+        let groups = inner.consumers.iter().filter(|(_, c)| {
+            c.consume_type == ConsumeType::ConsumePassively && c.message_model == MessageModel::Clustering
+        });
+        groups
+            .flat_map(|(group, c)| c.subscriptions.keys().map(|topic| (group.clone(), topic.clone())))
+            .collect()
+    }
+
+    /// Returns where the consumers of a connected group ask to start, unless they broadcast.
+    pub fn start_position(&self, group: &str) -> Option<ConsumeFromWhere> {
+        let inner = self.inner.lock();
+        inner
+            .consumers
+            .get(group)
+            .filter(|c| c.message_model == MessageModel::Clustering)
+            .map(|c| c.from_where)
+    }
+
+    /// Returns the model of a connected group.
+    pub fn message_model(&self, group: &str) -> Option<MessageModel> {
+        self.inner.lock().consumers.get(group).map(|c| c.message_model)
+    }
+
+    /// Returns the connections and subscriptions of a consumer group, or `None` if no member is connected.
+    pub fn consumer_connection(&self, group: &str) -> Option<ConsumerConnection> {
+        self.with_all(|all| {
+            let [direct, proxied] = all.map(|table| table.consumers.get(group));
+            let c = direct.or(proxied)?;
+            // One client may be connected to several proxies.
+            let via_proxy = proxied.into_iter().flat_map(|c| c.members.values());
+            let via_proxy: BTreeMap<_, _> = via_proxy.map(|member| (&member.client_id, member)).collect();
+            let members = direct.into_iter().flat_map(|c| c.members.values()).chain(via_proxy.into_values());
+
+            Some(ConsumerConnection {
+                connection_set: members.map(|member| member.connection()).collect(),
+                consume_from_where: c.from_where,
+                consume_type: c.consume_type,
+                message_model: c.message_model,
+                subscription_table: proxied
+                    .iter()
+                    .chain(&direct)
+                    .flat_map(|c| c.subscriptions.clone())
+                    .collect(),
+            })
+        })
+    }
+
+    /// Returns whether a producer group has members, directly or through a proxy.
+    pub fn has_producers(&self, group: &str) -> bool {
+        self.with_all(|all| all.iter().any(|table| table.producers.contains_key(group)))
+    }
+
+    /// Returns the connections of a producer group; `None` when there are none.
+    pub fn producer_connection(&self, group: &str) -> Option<ProducerConnection> {
+        let inner = self.inner.lock();
+        let members = inner.producers.get(group)?;
+        Some(ProducerConnection {
+            connection_set: members.values().map(|member| member.connection()).collect(),
+        })
+    }
+
+    /// Returns all producers by group. `now_ms` is the wall clock at `now`.
+    pub fn producers(&self, now: Instant, now_ms: i64) -> ProducerTableInfo {
+        let info = |member: &Member| ProducerInfo {
+            client_id: member.client_id.clone(),
+            language: member.language.to_owned(),
+            last_update_timestamp: now_ms - now.duration_since(member.last_seen).as_millis() as i64,
+            remote_ip: member.addr.clone(),
+            version: member.version,
+        };
+
+        let inner = self.inner.lock();
+        let groups = inner
+            .producers
+            .iter()
+            .map(|(group, members)| (group.clone(), members.values().map(Box::as_ref).map(info).collect()));
+        ProducerTableInfo { data: groups.collect() }
+    }
+
+    /// Sends a request to one member of a producer group. Members are chosen round-robin by `turn`, skipping those with
+    /// a full send queue. Only connections that pass `is_allowed` are considered.
+    pub fn send_to_producer(
+        &self,
+        group: &str,
+        turn: usize,
+        is_allowed: impl Fn(u64) -> bool,
+        encode: impl Fn(&mut Vec<u8>),
+    ) -> SendOutcome {
+        let inner = self.inner.lock();
+        let Some(members) = inner.producers.get(group).filter(|members| !members.is_empty()) else {
+            return SendOutcome::NoMembers;
+        };
+        let members: Vec<_> = members.values().filter(|member| is_allowed(member.peer)).collect();
+        if members.is_empty() {
+            return SendOutcome::Forbidden;
+        }
+
+        let mut from_turn = members.iter().cycle().skip(turn % members.len()).take(members.len());
+        if from_turn.any(|member| member.mailbox.send(&encode)) {
+            SendOutcome::Sent
+        } else {
+            SendOutcome::Busy
+        }
+    }
+
+    /// Sends a request to one member of a consumer group and returns its connection id. `None` if it is not connected
+    /// or its send queue is full.
+    pub fn send_to_consumer(
+        &self,
+        group: &str,
+        client: &str,
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) -> Option<u64> {
+        self.with_all(|all| {
+            let member = all.iter().find_map(|table| table.member(group, client))?;
+            member.mailbox.send(encode).then_some(member.peer)
+        })
+    }
+
+    /// Returns the consumer groups that have members. A name may occur twice.
+    pub fn consumer_groups(&self) -> Vec<String> {
+        self.with_all(|all| all.iter().flat_map(|table| table.consumers.keys().cloned()).collect())
+    }
+
+    /// Returns how many consumers of a group subscribe to a topic themselves.
+    pub fn subscribers(&self, group: &str, topic: &str) -> usize {
+        self.with_all(|all| {
+            let members =
+                all.iter().filter_map(|table| table.consumers.get(group)).flat_map(|c| c.members.values());
+            let subscribers = members.filter(|member| member.topics.iter().any(|own| own == topic));
+            subscribers.map(|member| &member.client_id).collect::<HashSet<_>>().len()
+        })
+    }
+
+    /// Sends a request to a group's consumer on a connection, if that is a Java client.
+    pub fn send_to_java_consumer(&self, connection: u64, group: &str, encode: impl FnOnce(&mut Vec<u8>)) {
+        let inner = self.inner.lock();
+        let member = inner.consumers.get(group).and_then(|c| c.members.get(&connection));
+        if let Some(member) = member.filter(|member| member.language == "JAVA") {
+            member.mailbox.send(encode);
+        }
+    }
+
+    /// Returns the connected groups that subscribe to a topic.
+    pub fn groups_subscribing(&self, topic: &str) -> Vec<String> {
+        let mut groups: Vec<_> = self.with_all(|all| {
+            let groups = all.iter().flat_map(|table| &table.consumers);
+            groups.filter(|(_, c)| c.subscriptions.contains_key(topic)).map(|(g, _)| g.clone()).collect()
+        });
+        groups.sort();
+        groups.dedup();
+        groups
+    }
+
+    /// Returns how many subscriptions of connected groups are of a type: `TAG` or `SQL92`.
+    pub fn subscriptions_of_type(&self, expression_type: &str) -> usize {
+        let inner = self.inner.lock();
+        let subscriptions = inner.consumers.values().flat_map(|group| group.subscriptions.values());
+        subscriptions.filter(|subscription| subscription.expression_type == expression_type).count()
+    }
+
+    /// Returns how many (producers, consumers) are connected.
+    pub fn count(&self) -> (usize, usize) {
+        self.with_all(|all| {
+            (
+                all.iter().flat_map(|table| table.producers.values()).map(HashMap::len).sum(),
+                all.iter().flat_map(|table| table.consumers.values()).map(|c| c.members.len()).sum(),
+            )
+        })
+    }
+}
+
+impl Inner {
+    fn unregister(
+        &mut self,
+        connection: u64,
+        producer_group: Option<&str>,
+        consumer_group: Option<&str>,
+        notify: impl Fn(&str) -> bool,
+    ) {
+        let Some((consumers, producers)) = self.of_connection.get_mut(&connection) else { return };
+        if let Some(group) = producer_group {
+            producers.remove(group);
+        }
+        if let Some(group) = consumer_group {
+            consumers.remove(group);
+        }
+        if consumers.is_empty() && producers.is_empty() {
+            self.of_connection.remove(&connection);
+        }
+
+        if let Some(group) = producer_group {
+            self.remove_producer(group, connection);
+        }
+        if let Some(group) = consumer_group {
+            self.remove_consumer(group, connection, &notify);
+        }
+    }
+
+    fn remove(&mut self, connection: u64, notify: impl Fn(&str) -> bool) {
+        let Some((consumers, producers)) = self.of_connection.remove(&connection) else { return };
+        producers.iter().for_each(|g| self.remove_producer(g, connection));
+        consumers.iter().for_each(|g| self.remove_consumer(g, connection, &notify));
+    }
+
+    fn member(&self, group: &str, client: &str) -> Option<&Member> {
+        self.consumers.get(group)?.members.values().map(Box::as_ref).find(|member| member.client_id == client)
+    }
+
+    fn remove_producer(&mut self, group: &str, connection: u64) {
+        if let Some(members) = self.producers.get_mut(group) {
+            members.remove(&connection);
+            if members.is_empty() {
+                self.producers.remove(group);
+            }
+        }
+    }
+
+    fn remove_consumer(&mut self, group: &str, connection: u64, notify: &impl Fn(&str) -> bool) {
+        let Some(c) = self.consumers.get_mut(group) else { return };
+        if c.members.remove(&connection).is_none() {
+            return;
+        }
+
+        let should_notify = c.message_model == MessageModel::Clustering && notify(group);
+        if c.members.is_empty() {
+            self.consumers.remove(group);
+        } else if should_notify {
+            self.notify_members(group);
+        }
+    }
+
+    /// Sends NOTIFY_CONSUMER_IDS_CHANGED to every member, so that they rebalance immediately.
+    fn notify_members(&self, group: &str) {
+        let Some(c) = self.consumers.get(group) else { return };
+        let header = ConsumerGroupHeader { consumer_group: group.into() };
+        for member in c.members.values() {
+            member.mailbox.send(|out| {
+                let head =
+                    CommandHead::request(Serialization::Json, RequestCode::NOTIFY_CONSUMER_IDS_CHANGED.0, 0)
+                        .oneway();
+                frame::encode(out, &head, &header, b"");
+            });
+        }
+    }
+}
+
+impl Consumers {
+    /// Applies the subscriptions that a member sent. Returns whether anything changed.
+    fn update(&mut self, sent: &[SubscriptionData]) -> bool {
+        let mut changed = false;
+        for new in sent {
+            match self.subscriptions.get(&new.topic) {
+                Some(old) if old.sub_version >= new.sub_version => {}
+                old => {
+                    changed |= old.is_none_or(|old| {
+                        old.sub_string != new.sub_string || old.expression_type != new.expression_type
+                    });
+                    self.subscriptions.insert(new.topic.clone(), new.clone());
+                }
+            }
+        }
+
+        let before = self.subscriptions.len();
+        let wanted: HashSet<&str> = sent.iter().map(|s| s.topic.as_str()).collect();
+        self.subscriptions.retain(|topic, _| wanted.contains(topic.as_str()));
+        changed || self.subscriptions.len() != before
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::bodies::heartbeat::{ConsumerData, ProducerData};
+    use protocol::header;
+
+    fn peer(id: u64) -> Peer {
+        let addr = "127.0.0.1:1".parse().unwrap();
+        Peer::new(id, addr, addr, Arc::default())
+    }
+
+    fn beat(clients: &Clients, peer: &Peer, id: &str, topics: &[(&str, &str)], now: Instant) -> bool {
+        let sub = |t: &(&str, &str)| SubscriptionData {
+            topic: t.0.into(),
+            sub_string: t.1.into(),
+            sub_version: t.1.len() as i64,
+            ..Default::default()
+        };
+        let data = HeartbeatData {
+            client_id: id.into(),
+            consumer_data_set: vec![ConsumerData {
+                group_name: "G".into(),
+                message_model: MessageModel::Clustering,
+                subscription_data_set: topics.iter().map(sub).collect(),
+                ..Default::default()
+            }],
+            producer_data_set: vec![ProducerData { group_name: "P".into() }],
+            ..Default::default()
+        };
+        let header = header::decode(Serialization::Json, br#"{"code":34,"version":479}"#).unwrap();
+        clients.heartbeat(peer, &header, &data, |_| true, now).unwrap()
+    }
+
+    #[test]
+    fn heartbeat_reports_a_change_only_when_members_or_subscriptions_change() {
+        let (clients, now) = (Clients::new(Budget::new("test", 1 << 20)), Instant::now());
+        let (a, b) = (peer(1), peer(2));
+        assert!(beat(&clients, &a, "a", &[("T", "*")], now));
+        assert!(!beat(&clients, &a, "a", &[("T", "*")], now));
+        assert!(beat(&clients, &b, "b", &[("T", "*")], now));
+        assert_eq!(clients.consumer_ids("G"), ["a", "b"]);
+        assert!(beat(&clients, &b, "b", &[("T", "A || B")], now));
+        assert_eq!(clients.subscription("G", "T").unwrap().unwrap().sub_string, "A || B");
+        assert_eq!(clients.subscription("G", "U"), Some(None));
+        assert_eq!(clients.subscription("H", "U"), None);
+        clients.closed(1, |_| true);
+        assert_eq!(clients.consumer_ids("G"), ["b"]);
+        clients.unregister(&b, Some("P"), Some("G"), |_| true);
+        assert!(clients.inner.lock().of_connection.is_empty(), "a connection without groups is removed");
+        assert!(clients.consumer_connection("G").is_none() && clients.producer_connection("P").is_none());
+        assert_eq!(clients.count(), (0, 0));
+    }
+
+    #[test]
+    fn silent_clients_expire() {
+        let (clients, now) = (Clients::new(Budget::new("test", 1 << 20)), Instant::now());
+        beat(&clients, &peer(1), "a", &[("T", "*")], now);
+        beat(&clients, &peer(2), "b", &[("T", "*")], now + Duration::from_secs(60));
+        clients.expire(now + Duration::from_secs(121), Duration::from_secs(120), |_| true);
+        assert_eq!(clients.consumer_ids("G"), ["b"]);
+    }
+}

@@ -1,0 +1,355 @@
+//! Consumer offsets per group and queue. They are kept in memory and changes are persisted every few seconds, so a
+//! crash causes a few seconds of redelivery but skips nothing.
+
+mod table;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+use protocol::bodies::data_version::DataVersion;
+
+use crate::base::clock::now_ms;
+use crate::base::journal::{Journal, LoadError};
+use crate::base::offsets::Queues;
+use crate::base::offsets::key;
+use crate::base::share::Share;
+use crate::catalog::tables::resets::Resets;
+use crate::catalog::tables::subscriptions::Subscriptions;
+use table::Table;
+
+/// All consumer offsets, under `topic@group` as in Java.
+pub struct Offsets {
+    /// What else is stored under these keys. It is persisted, replicated and deleted with the offsets.
+    pub subscriptions: Subscriptions,
+    inner: Mutex<Inner>,
+    /// Whether any offset reset is pending, which lets pulls skip the lock. Modified only under the lock.
+    resetting: AtomicBool,
+    count: Arc<AtomicUsize>,
+    journal: Mutex<Journal>,
+}
+
+#[derive(Default)]
+struct Inner {
+    table: Table,
+    /// Keys that changed since they were last persisted.
+    dirty: BTreeSet<String>,
+    /// Keys that changed since they were last logged for slaves. `None` while changes are not tracked.
+    unlogged: Option<BTreeSet<String>>,
+    resets: Resets,
+    version: DataVersion,
+}
+
+impl Inner {
+    fn look_up(&self, keys: BTreeSet<String>) -> Vec<(String, Option<Queues>)> {
+        let with_value = |key: String| {
+            let queues = self.table.get(&key).cloned();
+            (key, queues)
+        };
+        keys.into_iter().map(with_value).collect()
+    }
+
+    fn set(&mut self, key: String, queue: i32, offset: i64) {
+        if self.table.set(&key, queue, offset) {
+            self.changed(key);
+        }
+    }
+
+    fn put(&mut self, key: &str, queues: impl IntoIterator<Item = (i32, i64)>) {
+        let set = |(queue, offset): &(i32, i64)| self.table.set(key, *queue, *offset);
+        if queues.into_iter().filter(set).count() > 0 {
+            self.changed(key.to_owned());
+        }
+    }
+
+    fn changed(&mut self, key: String) {
+        if let Some(unlogged) = &mut self.unlogged {
+            unlogged.insert(key.clone());
+        }
+        self.dirty.insert(key);
+    }
+}
+
+impl Offsets {
+    /// Loads the table from a directory.
+    pub fn load(dir: &Path, now_ms: i64) -> Result<Offsets, LoadError> {
+        let (journal, table) = Journal::open::<Queues>(&dir.join("offsets.jsonl"))?;
+        let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
+        let inner = Inner { table: table.into_iter().collect(), version, ..Inner::default() };
+        Ok(Offsets {
+            subscriptions: Subscriptions::load(dir)?,
+            count: inner.table.count.clone(),
+            inner: Mutex::new(inner),
+            resetting: AtomicBool::new(false),
+            journal: Mutex::new(journal),
+        })
+    }
+
+    /// Returns how many offsets there are, over all groups and queues. Takes no lock.
+    pub fn count(&self) -> usize {
+        self.count.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many offsets count against a share.
+    pub fn held(&self, share: Share) -> usize {
+        share.held(&self.inner.lock().table.shares)
+    }
+
+    /// Returns the next offset a group will consume.
+    pub fn get(&self, group: &str, topic: &str, queue: i32) -> Option<i64> {
+        self.inner.lock().table.get(&key(topic, group))?.get(&queue).copied()
+    }
+
+    /// Sets an offset unconditionally, even to a lower value.
+    pub fn set(&self, group: &str, topic: &str, queue: i32, offset: i64) {
+        self.inner.lock().set(key(topic, group), queue, offset);
+    }
+
+    /// Applies a consumer's commit, unless it conflicts with a pending offset reset.
+    pub fn commit(&self, group: &str, topic: &str, queue: i32, offset: i64) {
+        let key = key(topic, group);
+        let mut inner = self.inner.lock();
+        if inner.resets.accepts(&key, queue, offset) {
+            inner.set(key, queue, offset);
+        }
+    }
+
+    /// Returns whether [`Offsets::commit`] would apply this offset.
+    pub fn accepts(&self, group: &str, topic: &str, queue: i32, offset: i64) -> bool {
+        !self.is_resetting() || self.inner.lock().resets.accepts(&key(topic, group), queue, offset)
+    }
+
+    /// Resets a group's offsets, also for running consumers; see [`super::resets`].
+    pub fn reset(&self, key: &str, queues: &Queues) {
+        let mut inner = self.inner.lock();
+        inner.put(key, queues.clone());
+        inner.resets.add(key, queues);
+        self.update_resetting(&inner);
+    }
+
+    /// Moves the running consumers of topics that pass `is_pulled` back to their stored offsets, if they are past them.
+    pub fn rewind_consumers(&self, is_pulled: impl Fn(&str) -> bool) {
+        for (key, queues) in self.all().0 {
+            if key.rsplit_once('@').is_some_and(|(topic, _)| is_pulled(topic)) {
+                let mut inner = self.inner.lock();
+                inner.resets.add_rewinds(&key, &queues);
+                self.update_resetting(&inner);
+            }
+        }
+    }
+
+    /// Returns the offset to which a pull must be redirected because of a pending reset, if any.
+    pub fn reset_to(&self, group: &str, topic: &str, queue: i32, offset: i64) -> Option<i64> {
+        if !self.is_resetting() {
+            return None;
+        }
+
+        let mut inner = self.inner.lock();
+        let target = inner.resets.on_pull(&key(topic, group), queue, offset);
+        self.update_resetting(&inner);
+        target
+    }
+
+    /// Returns [`Resets::target`].
+    pub fn pending_reset(&self, group: &str, topic: &str, queue: i32) -> Option<i64> {
+        self.is_resetting().then(|| self.inner.lock().resets.target(&key(topic, group), queue)).flatten()
+    }
+
+    fn is_resetting(&self) -> bool {
+        self.resetting.load(Ordering::Relaxed)
+    }
+
+    fn update_resetting(&self, inner: &Inner) {
+        self.resetting.store(!inner.resets.is_empty(), Ordering::Relaxed);
+    }
+
+    /// Returns the offsets of a group on a topic.
+    pub fn of(&self, group: &str, topic: &str) -> BTreeMap<i32, i64> {
+        self.inner.lock().table.get(&key(topic, group)).cloned().unwrap_or_default()
+    }
+
+    /// Returns whether a group has an offset in any queue of a topic.
+    pub fn has_any(&self, group: &str, topic: &str) -> bool {
+        self.inner.lock().table.get(&key(topic, group)).is_some()
+    }
+
+    /// Returns the topics a group has offsets on.
+    pub fn topics_of(&self, group: &str) -> Vec<String> {
+        self.inner.lock().table.topics_of(group).map(str::to_owned).collect()
+    }
+
+    /// Returns the groups that have offsets on a topic.
+    pub fn groups_of(&self, topic: &str) -> Vec<String> {
+        self.inner.lock().table.groups_of(topic).map(str::to_owned).collect()
+    }
+
+    /// Returns the groups that have any offsets.
+    pub fn groups(&self) -> Vec<String> {
+        self.inner.lock().table.groups()
+    }
+
+    /// Removes all offsets of a group.
+    pub fn remove_group(&self, group: &str) {
+        self.remove(|table| table.topics_of(group).map(|topic| key(topic, group)).collect());
+        self.subscriptions.remove_group(group, now_ms());
+    }
+
+    /// Removes all offsets on a topic.
+    pub fn remove_topic(&self, topic: &str) {
+        self.remove(|table| table.groups_of(topic).map(|group| key(topic, group)).collect());
+        self.subscriptions.remove_topic(topic);
+    }
+
+    fn remove(&self, keys: impl FnOnce(&Table) -> Vec<String>) {
+        let mut inner = self.inner.lock();
+        for key in keys(&inner.table) {
+            inner.table.remove(&key);
+            inner.resets.forget(&key);
+            inner.changed(key);
+        }
+        self.update_resetting(&inner);
+    }
+
+    /// Applies the master's offsets for a key. Queues that are not listed keep theirs.
+    pub fn put(&self, key: &str, queues: Queues) {
+        let mut inner = self.inner.lock();
+        inner.resets.on_master_offsets(key, &queues);
+        self.update_resetting(&inner);
+        inner.put(key, queues);
+    }
+
+    /// Removes the offsets under a key.
+    pub fn remove_key(&self, key: &str) {
+        let mut inner = self.inner.lock();
+        if inner.table.remove(key).is_some() {
+            inner.resets.forget(key);
+            self.update_resetting(&inner);
+            inner.changed(key.to_owned());
+        }
+    }
+
+    /// Calls `each` for every key and its offsets. Blocks commits meanwhile.
+    pub fn visit(&self, mut each: impl FnMut(&str, &Queues)) {
+        self.inner.lock().table.iter().for_each(|(key, queues)| each(key, queues));
+    }
+
+    /// Returns the whole table and the version it has.
+    pub fn all(&self) -> (BTreeMap<String, Queues>, DataVersion) {
+        let inner = self.inner.lock();
+        let entries = Vec::from_iter(inner.table.iter().map(|(k, v)| (k.clone(), v.clone())));
+        let version = inner.version;
+        // Sort outside the lock, so that commits are not blocked.
+        drop(inner);
+        (entries.into_iter().collect(), version)
+    }
+
+    // ---- replication to slaves ----
+
+    /// Starts tracking changes for [`Offsets::take_changed`].
+    pub fn track_changes(&self) {
+        self.inner.lock().unlogged.get_or_insert_default();
+        self.subscriptions.track_changes();
+    }
+
+    /// Returns the current offsets of the keys that changed since the last call. `None` marks a removed key.
+    pub fn take_changed(&self) -> Vec<(String, Option<Queues>)> {
+        let mut inner = self.inner.lock();
+        let Some(unlogged) = inner.unlogged.as_mut().map(std::mem::take) else { return Vec::new() };
+        inner.look_up(unlogged)
+    }
+
+    /// Marks keys as changed again, after logging them has failed.
+    pub fn restore_changed(&self, keys: impl Iterator<Item = String>) {
+        if let Some(unlogged) = &mut self.inner.lock().unlogged {
+            unlogged.extend(keys);
+        }
+    }
+
+    // ---- file ----
+
+    /// Persists the changed keys. Durable on return. After an error, the next call retries them.
+    pub fn persist(&self, now_ms: i64) -> io::Result<()> {
+        // First, because the offsets have a slave's position in the log of changes.
+        self.subscriptions.persist()?;
+
+        let mut journal = self.journal.lock();
+        let changed = {
+            let mut inner = self.inner.lock();
+            let dirty = std::mem::take(&mut inner.dirty);
+            if !dirty.is_empty() {
+                inner.version = inner.version.next(0, now_ms);
+            }
+            inner.look_up(dirty)
+        };
+
+        let written = journal.append(changed.iter().map(|(k, v)| (k.as_str(), v.as_ref())));
+        if written.is_err() {
+            self.inner.lock().dirty.extend(changed.into_iter().map(|(k, _)| k));
+            return written;
+        }
+
+        if journal.is_stale(self.inner.lock().table.len()) { journal.rewrite(&self.all().0) } else { Ok(()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offsets_survive_a_restart_once_they_are_written() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 1).unwrap();
+        offsets.set("G", "T", 0, 5);
+        offsets.set("G", "T", 1, 6);
+        offsets.set("H", "T", 0, 7);
+        offsets.persist(2).unwrap();
+        offsets.set("G", "T", 0, 3);
+        offsets.remove_group("H");
+        offsets.persist(2).unwrap();
+        offsets.set("G", "T", 0, 9);
+        drop(offsets);
+        let offsets = Offsets::load(dir.path(), 1).unwrap();
+        assert_eq!(offsets.get("G", "T", 0), Some(3));
+        assert_eq!(offsets.get("G", "T", 1), Some(6));
+        assert_eq!(offsets.get("H", "T", 0), None);
+        assert_eq!(offsets.groups_of("T"), ["G"]);
+        assert_eq!(offsets.topics_of("G"), ["T"]);
+    }
+
+    #[test]
+    fn changes_are_returned_once_unless_restored() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 1).unwrap();
+        offsets.set("G", "T", 0, 5);
+        assert_eq!(offsets.take_changed(), [], "changes are not tracked yet");
+        offsets.track_changes();
+        offsets.set("G", "T", 1, 6);
+        offsets.set("G", "T", 1, 6);
+        offsets.set("H", "T", 0, 7);
+        offsets.remove_group("H");
+        let want = [("T@G".to_owned(), Some(Queues::from([(0, 5), (1, 6)]))), ("T@H".to_owned(), None)];
+        assert_eq!(offsets.take_changed(), want);
+        assert_eq!(offsets.take_changed(), []);
+        offsets.restore_changed(["T@G".to_owned()].into_iter());
+        offsets.put("T@G", Queues::from([(1, 9)]));
+        assert_eq!(offsets.take_changed(), [("T@G".to_owned(), Some(Queues::from([(0, 5), (1, 9)])))]);
+        offsets.remove_key("T@G");
+        offsets.remove_key("T@G");
+        assert_eq!(offsets.take_changed(), [("T@G".to_owned(), None)]);
+    }
+
+    #[test]
+    fn version_advances_only_when_changes_are_persisted() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 1).unwrap();
+        offsets.persist(2).unwrap();
+        assert_eq!(offsets.all().1, DataVersion { counter: 0, state_version: 0, timestamp: 1 });
+        offsets.set("G", "T", 0, 5);
+        offsets.persist(3).unwrap();
+        assert_eq!(offsets.all().1, DataVersion { counter: 1, state_version: 0, timestamp: 3 });
+    }
+}

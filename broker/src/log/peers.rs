@@ -1,0 +1,58 @@
+//! Connections to the masters of the other broker groups of this cluster, as the name servers list them.
+
+use std::collections::BTreeMap;
+
+use client::{Connections, namesrv, replica};
+use remoting::{Client, ClientOptions};
+use tokio::time::timeout;
+
+use crate::log::replica::Replica;
+
+/// A pool of connections to name servers and other masters.
+pub struct Peers {
+    connections: Connections,
+}
+
+impl Peers {
+    /// Creates a pool that connects with these options.
+    pub fn new(options: ClientOptions) -> Peers {
+        Peers { connections: Connections::new(options) }
+    }
+
+    /// Returns the other broker groups by name, each with the address of its master if it has one. Returns `None` if no
+    /// name server responds.
+    pub async fn groups(&self, replica: &Replica) -> Option<BTreeMap<String, Option<String>>> {
+        let config = &replica.config;
+        let servers = replica.live.load().name_servers.clone();
+        if servers.is_empty() {
+            return Some(BTreeMap::new());
+        }
+
+        // A name server that has just started may know only some brokers, so all are asked.
+        let ask = |server| async move { namesrv::cluster_info(&self.connect(server).await?).await.ok() };
+        let responses = futures::future::join_all(servers.iter().map(|server| ask(server))).await;
+
+        let mut groups: Option<BTreeMap<String, Option<String>>> = None;
+        for cluster in responses.into_iter().flatten() {
+            let groups = groups.get_or_insert_default();
+            for (name, mut group) in cluster.broker_addr_table {
+                if group.cluster == config.cluster && name != config.name {
+                    let master = groups.entry(name).or_default();
+                    *master = master.take().or(group.broker_addrs.remove(&0));
+                }
+            }
+        }
+        groups
+    }
+
+    /// Returns the connection to a server, or `None` if it cannot be opened in time.
+    pub async fn connect(&self, address: &str) -> Option<Client> {
+        timeout(replica::TIMEOUT, self.connections.to(address)).await.ok()?.ok()
+    }
+}
+
+/// Returns the options for the name servers of another cluster, which know neither the members' certificate nor the inner
+/// user.
+pub fn external_options() -> ClientOptions {
+    ClientOptions::default()
+}

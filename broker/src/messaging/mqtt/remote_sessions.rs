@@ -1,0 +1,92 @@
+//! Asks the home group how far persistent sessions have read this broker group's log. Sessions read only from disk, so a
+//! log that starts from the archive must begin before that.
+
+use std::time::{Duration, Instant};
+
+use client::mqtt;
+use futures::future::join_all;
+use protocol::mqtt::{Backlog, ReadFrom};
+use tokio::time::sleep;
+
+use super::MqttContext;
+use super::{Unread, read};
+use crate::base::clock::blocking;
+use crate::log::peers::Peers;
+
+/// Time between two rounds. The home group looks at all its sessions for each.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// Time until a round is repeated that had no result.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// For how long a home group that the name servers no longer list counts as down, and not as removed.
+const MAX_ABSENCE: Duration = Duration::from_secs(24 * 3600);
+
+/// The broker group that last reported sessions.
+struct Home {
+    name: String,
+    seen_at: Instant,
+}
+
+/// Keeps the result current while this broker has an archive, until it is cancelled.
+pub async fn run(context: &MqttContext, peers: &Peers) {
+    *context.mqtt.remote_unread.lock() = Unread::Unknown;
+
+    let mut home = None;
+    loop {
+        let has_archive = context.live.load().archive.location.is_set();
+        let unread = if has_archive { round(context, peers, &mut home).await } else { None };
+
+        *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
+        sleep(if unread.is_some() { INTERVAL } else { RETRY_DELAY }).await;
+    }
+}
+
+/// Asks all other masters. Returns `None` if one that may be the home group's does not respond.
+async fn round(context: &MqttContext, peers: &Peers, home: &mut Option<Home>) -> Option<Unread> {
+    // A session that subscribes after this round starts there, or later.
+    let end = context.store.readable_end();
+
+    let groups = peers.groups(context).await?;
+    if home
+        .as_ref()
+        .is_some_and(|home| !groups.contains_key(&home.name) && home.seen_at.elapsed() < MAX_ABSENCE)
+    {
+        return None;
+    }
+    if groups.is_empty() {
+        return Some(Unread::Nothing);
+    }
+
+    let backlogs = join_all(groups.values().map(|master| ask(context, peers, master.as_deref()))).await;
+    let mut all = Backlog::new();
+    for (name, backlog) in groups.into_keys().zip(backlogs) {
+        let backlog = backlog?;
+        if !backlog.is_empty() {
+            *home = Some(Home { name, seen_at: Instant::now() });
+        }
+        all.extend(backlog);
+    }
+
+    blocking(|| first_unread(context, all, end)).map(Unread::From)
+}
+
+async fn ask(context: &MqttContext, peers: &Peers, master: Option<&str>) -> Option<Backlog> {
+    let client = peers.connect(master?).await?;
+    mqtt::backlog(&client, &context.config.name, &context.mqtt.truncations.get()).await.ok()
+}
+
+/// Returns the first physical offset that a session needs, up to `end`, or `None` if an index cannot be read. Blocks on
+/// disk I/O.
+fn first_unread(context: &MqttContext, backlog: Backlog, end: u64) -> Option<u64> {
+    let mut first = end;
+    for (topic, from) in backlog.into_iter().filter(|(topic, _)| context.topics.get(topic).is_some()) {
+        let physical = match from {
+            ReadFrom::Offset { offset } => Some(offset),
+            ReadFrom::Time { ms } => {
+                read::offset_at(&context.store, &context.store.queues_of(&topic), ms).ok()?
+            }
+            ReadFrom::End => None,
+        };
+        first = first.min(physical.unwrap_or(end));
+    }
+    Some(first)
+}

@@ -1,0 +1,52 @@
+//! How long the archive keeps each topic.
+
+use archive::snapshot::Retention;
+use client::topic_settings::{RESERVE_TIME, retention_hours};
+use protocol::bodies::topic_config::TopicConfig;
+
+use crate::base::error::ResponseError;
+use crate::catalog::state::Catalog;
+use crate::log::archive::View;
+
+/// Returns the current retention of all topics.
+pub fn retention(catalog: &Catalog) -> Retention {
+    let default_hours = default_hours(catalog);
+    let topics = catalog.topics.snapshot().topics;
+    let own = topics.iter().map(|topic| (&topic.topic_name, hours(catalog, topic)));
+    let own = own.filter(|(_, hours)| *hours != default_hours).map(|(name, hours)| (name.clone(), hours));
+    Retention { default_hours, hours: own.collect(), ..Retention::default() }
+}
+
+/// Returns for how many hours consumers can read a topic. That is at least `fileReservedTime`, because a new replica has
+/// only the end of the log.
+pub fn hours(catalog: &Catalog, topic: &TopicConfig) -> u32 {
+    let local_hours = catalog.live.load().file_reserved_hours;
+    match retention_hours(topic) {
+        _ if topic.is_lite() => local_hours,
+        Some(hours) => u32::try_from(hours).unwrap_or(u32::MAX).max(local_hours),
+        None => default_hours(catalog),
+    }
+}
+
+/// Rejects a retention that would have no effect. One that the topic already has stays valid without an archive.
+pub fn check_topic(catalog: &Catalog, topic: &TopicConfig) -> Result<(), ResponseError> {
+    let Some(hours) = retention_hours(topic) else { return Ok(()) };
+    let is_new = catalog.topics.get(&topic.topic_name).is_none_or(|old| retention_hours(&old) != Some(hours));
+    let reason = match catalog.archive.view() {
+        _ if topic.is_lite() => "lite topics are not read from the archive; remove the attribute",
+        View::Off if is_new => {
+            "retention per topic needs an archive; add spec.archive to the cluster, or set fileReservedTime for all topics"
+        }
+        _ => return Ok(()),
+    };
+
+    Err(ResponseError::failed(format!(
+        "attribute {RESERVE_TIME}={hours} of topic {}: {reason}",
+        topic.topic_name
+    )))
+}
+
+fn default_hours(catalog: &Catalog) -> u32 {
+    let live = catalog.live.load();
+    live.archive.retention_hours.max(live.file_reserved_hours)
+}

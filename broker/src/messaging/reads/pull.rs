@@ -1,0 +1,35 @@
+//! A validated pull, which may be suspended and tried again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Meter;
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use store::Queue;
+
+use crate::catalog::tables::readers::Reader;
+use crate::messaging::reads::selector::Selector;
+
+/// A validated pull request.
+pub struct Pull {
+    /// Queue to read.
+    pub queue: Arc<Queue>,
+    /// First queue offset to read.
+    pub offset: i64,
+    /// Tag or expression filter.
+    pub selector: Selector,
+    /// Maximum time to suspend the pull. Zero disables long polling.
+    pub suspend: Duration,
+    /// The consumer's group.
+    pub group: Arc<SubscriptionGroupConfig>,
+    /// Whether the POP retries of other groups are skipped.
+    pub hides_pop_retries: bool,
+    /// Set if the messages count against a user's quota.
+    pub meter: Option<Arc<Meter>>,
+    /// Learns how far the response reaches.
+    pub reader: Option<Arc<Reader>>,
+    /// Maximum messages in the response.
+    pub max_messages: usize,
+    /// Maximum bytes of records in the response, unless it has only one.
+    pub max_bytes: usize,
+}

@@ -1,0 +1,380 @@
+//! Sends transaction checks to producers in periodic rounds, and discards half messages that stay unresolved.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead};
+use protocol::header::Serialization;
+use protocol::message::{self, Decoded, NewRecord};
+use protocol::properties::{self, names};
+use protocol::requests::CheckTransactionState;
+use store::RoleGeneration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tracing::warn;
+
+use super::open::{CheckLimits, Open, Overdue, RoundPlan};
+use super::resolve::Resolution;
+use super::{TransactionContext, half, superseded};
+use crate::base::clock::{blocking, now_ms};
+use crate::catalog::tables::clients::SendOutcome;
+use crate::log::peers::Peers;
+use crate::log::writes::copy::{copy_to, encode_copy};
+use crate::messaging::schedule::pending;
+
+/// Interval for reading new half messages while transactions are open.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Checks are sent in this many batches per second.
+const BATCHES_PER_SECOND: usize = 10;
+/// Pause between two batches of checks.
+const BATCH_INTERVAL: Duration = Duration::from_millis(1_000 / BATCHES_PER_SECOND as u64);
+/// A round ends after this many consecutive batches in which no check could be sent.
+const MAX_STALLED_BATCHES: usize = 2 * BATCHES_PER_SECOND;
+
+/// Runs transaction checks until the role generation ends.
+pub async fn run(
+    context: &TransactionContext,
+    peers: &Peers,
+    generation: RoleGeneration,
+    mut ended: watch::Receiver<bool>,
+) {
+    tokio::select! {
+        _ = ended.wait_for(|ended| *ended) => {}
+        () = check(context, peers, generation) => {}
+    }
+}
+
+async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGeneration) {
+    let inherited_end = context.store.written();
+    while let Err(e) = blocking(|| context.transactions.begin_generation(context, generation)) {
+        if context.store.role_generation() != generation {
+            return;
+        }
+        warn!("cannot load open transactions, retrying: {e}");
+        sleep(POLL_INTERVAL).await;
+    }
+
+    let interval = context.config.transactions.check_interval;
+    let next_round =
+        || context.transactions.next_round.store(now_ms() + interval.as_millis() as i64, Relaxed);
+    next_round();
+
+    let overdue = Overdue { inherited_end, interval_ms: interval.as_millis() as i64 };
+    let began = Instant::now();
+    let mut last_round = began;
+    let mut turn = 0;
+    let mut is_failing = false;
+    while let Some(polled) = blocking(|| context.transactions.poll(context, now_ms())) {
+        match polled {
+            Ok(Some(halves)) => {
+                halves.wait_for_records(context).await;
+                continue;
+            }
+            Ok(None) => is_failing = false,
+            // Logged only once. Sends report the error too.
+            Err(e) if !is_failing => {
+                warn!("cannot update open transactions, retrying: {e}");
+                is_failing = true;
+            }
+            Err(_) => {}
+        }
+
+        sleep(POLL_INTERVAL.min(interval)).await;
+        // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
+        if context.archive.lease.has_expired() || context.store.is_full() {
+            continue;
+        }
+
+        // A new master does not wait for its first interval, or repeated failovers would postpone checks without end.
+        // Producers connect to it one by one, so it tries again until the interval is over.
+        let is_regular = last_round.elapsed() >= interval;
+        let mut round = if is_regular {
+            blocking(|| Round::begin(context, now_ms(), turn))
+        } else if began.elapsed() < interval {
+            blocking(|| Round::begin_overdue(context, now_ms(), turn, overdue))
+        } else {
+            continue;
+        };
+
+        superseded::end_resolved_elsewhere(context, peers, round.halves()).await;
+        while blocking(|| round.send_batch(context)) {
+            sleep(BATCH_INTERVAL).await;
+        }
+        let has_sent = round.turn != turn;
+        turn = round.turn;
+        blocking(|| round.end(context));
+
+        // Count from the end of the round, so that the last producer checked gets a full interval to respond.
+        if is_regular || has_sent {
+            last_round = Instant::now();
+            next_round();
+        }
+    }
+}
+
+/// One round of checks for all due half messages, sent in batches.
+pub struct Round {
+    now_ms: i64,
+    limits: CheckLimits,
+    /// Physical offsets of the half messages still to check.
+    to_check: VecDeque<u64>,
+    /// Half messages to discard at the end of the round.
+    to_discard: Vec<u64>,
+    /// Producer groups that received a check.
+    reached: HashSet<Arc<str>>,
+    /// Producer groups for which at least one check could not be sent.
+    missed: HashSet<Arc<str>>,
+    /// Consecutive batches in which no check could be sent.
+    stalled_batches: usize,
+    /// Counts checks, for round-robin over the producers of a group.
+    turn: usize,
+}
+
+impl Round {
+    /// Plans a round. `turn` is the number of checks sent in earlier rounds.
+    pub fn begin(context: &TransactionContext, now_ms: i64, turn: usize) -> Round {
+        Round::plan(context, now_ms, turn, |open, limits| open.plan_round(now_ms, limits))
+    }
+
+    /// Plans a round with only the checks that a new master owes, to producer groups that are connected.
+    fn begin_overdue(context: &TransactionContext, now_ms: i64, turn: usize, overdue: Overdue) -> Round {
+        let is_connected = |group: &str| context.clients.has_producers(group);
+        Round::plan(context, now_ms, turn, |open, limits| {
+            open.plan_overdue(now_ms, limits, overdue, is_connected)
+        })
+    }
+
+    fn plan(
+        context: &TransactionContext,
+        now_ms: i64,
+        turn: usize,
+        plan: impl FnOnce(&mut Open, CheckLimits) -> RoundPlan,
+    ) -> Round {
+        let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
+        let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
+
+        // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
+        let _ = context.transactions.with_open(context, |_| ());
+        let planned = context.transactions.with_loaded(|open| plan(open, limits)).unwrap_or_default();
+
+        let round = Round {
+            now_ms,
+            limits,
+            to_check: planned.to_check.into(),
+            to_discard: planned.to_discard,
+            reached: HashSet::new(),
+            missed: HashSet::new(),
+            stalled_batches: 0,
+            turn,
+        };
+        superseded::end_resolved_here(context, &round.halves());
+        round
+    }
+
+    /// Returns the physical offsets of the half messages that the round is yet to check or to discard.
+    fn halves(&self) -> Vec<u64> {
+        self.to_check.iter().chain(&self.to_discard).copied().collect()
+    }
+
+    /// Sends the next batch of checks and returns whether more remain. Checks for busy producers are postponed for a
+    /// limited time.
+    pub fn send_batch(&mut self, context: &TransactionContext) -> bool {
+        let batch_size = (context.config.transactions.check_rate / BATCHES_PER_SECOND).max(1);
+        let mut sent = 0;
+        let mut postponed = Vec::new();
+        // Once a group is busy or offline, its other half messages need not be read.
+        let mut skipped: HashMap<Arc<str>, SendOutcome> = HashMap::new();
+
+        while sent < batch_size
+            && let Some(physical) = self.to_check.pop_front()
+        {
+            // It may have been resolved in the meantime.
+            let Some(group) = context.transactions.group_of(physical) else { continue };
+            let known = skipped.get(&group).copied();
+            let Some(outcome) = known.or_else(|| send_check(context, &group, physical, self.turn)) else {
+                continue;
+            };
+
+            match outcome {
+                SendOutcome::Sent => {
+                    sent += 1;
+                    self.turn = self.turn.wrapping_add(1);
+                    self.reached.insert(group);
+                    continue;
+                }
+                // The group's producers may have permission for other topics. The half message was read, so it counts
+                // towards the rate.
+                SendOutcome::Forbidden => {
+                    sent += 1;
+                    self.missed.insert(group);
+                    continue;
+                }
+                SendOutcome::Busy => postponed.push(physical),
+                SendOutcome::NoMembers => _ = self.missed.insert(group.clone()),
+            }
+            skipped.insert(group, outcome);
+        }
+
+        postponed.into_iter().rev().for_each(|physical| self.to_check.push_front(physical));
+        self.stalled_batches = if sent == 0 { self.stalled_batches + 1 } else { 0 };
+        !self.to_check.is_empty() && self.stalled_batches < MAX_STALLED_BATCHES
+    }
+
+    /// Records the round, and discards the half messages that have reached the check limit.
+    pub fn end(mut self, context: &TransactionContext) {
+        self.missed
+            .extend(self.to_check.iter().filter_map(|physical| context.transactions.group_of(*physical)));
+        // Otherwise a half message could be discarded without ever being checked.
+        self.reached.retain(|group| !self.missed.contains(group));
+        context.transactions.on_checked(self.reached, self.now_ms, self.limits);
+
+        let mut failure = None;
+        for physical in self.to_discard {
+            failure = context.transactions.resolve(context, physical, Resolution::Discard).err().or(failure);
+        }
+        if let Some(e) = failure {
+            warn!("cannot discard unresolved transactions, retrying: {e}");
+        }
+    }
+}
+
+/// Sends a check for a half message to a producer of the group. Returns `None` if it is resolved or cannot be read.
+pub(super) fn send_check(
+    context: &TransactionContext,
+    group: &str,
+    physical: u64,
+    turn: usize,
+) -> Option<SendOutcome> {
+    let bytes = context.store.read_record(physical).ok()?;
+    let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
+    let (topic, queue_id) = pending::target(&record)?;
+    if context.store.is_dropped(topic, physical) {
+        // A commit would deliver nothing, and a check would show the message to the next owner of the topic's name. If
+        // the rollback fails, the next round repeats it.
+        let _ = context.transactions.resolve(context, physical, Resolution::Orphaned);
+        return None;
+    }
+
+    let number = context.transactions.with_loaded(|open| open.begin_check(physical))??;
+    let properties = half::for_clients(record.properties, number);
+    // The producer gets the message as if it were in its target topic.
+    let mut half = Vec::new();
+    encode_copy(
+        &NewRecord { properties: &properties, ..copy_to(&record, topic, queue_id as i32) },
+        &record,
+        &mut half,
+    );
+
+    let id = properties::get(record.properties, names::UNIQ_KEY);
+    let request = CheckTransactionState {
+        topic: record.topic.into(),
+        tran_state_table_offset: record.queue_offset,
+        commit_log_offset: record.physical_offset,
+        msg_id: id.map(Into::into),
+        transaction_id: id.map(Into::into),
+        offset_msg_id: record.offset_msg_id().into(),
+        broker_name: context.config.name.as_str().into(),
+    };
+
+    let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
+    let is_allowed = |connection| context.callers.may_check_transaction(&context.access, connection, topic);
+    let outcome = context
+        .clients
+        .send_to_producer(group, turn, is_allowed, |out| frame::encode(out, &head, &request, &half));
+
+    if !matches!(outcome, SendOutcome::Sent) {
+        context.transactions.with_loaded(|open| open.cancel_check(physical));
+    }
+    Some(outcome)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    use protocol::bodies::heartbeat::{HeartbeatData, ProducerData};
+    use protocol::frame::Decoded as Frame;
+    use protocol::header;
+    use remoting::{Mailbox, Peer};
+
+    use crate::messaging::transactions::resolve::tests::{open, put_half, put_half_with};
+    use crate::server::broker::Broker;
+
+    const HALVES: usize = 20;
+
+    /// Returns a broker with half messages of 60,000 bytes, of which a connection buffers only a few, and their
+    /// producer's mailbox.
+    fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
+        let (broker, mailbox) = (open(dir), Arc::<Mailbox>::default());
+        broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
+        (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
+        let addr = "127.0.0.1:1".parse().unwrap();
+        let peer = Peer::new(1, addr, addr, mailbox.clone());
+        let producers = vec![ProducerData { group_name: "P".into() }];
+        let data = HeartbeatData { producer_data_set: producers, ..HeartbeatData::default() };
+        let header = header::decode(Serialization::Json, br#"{"code":34}"#).unwrap();
+        broker.clients.heartbeat(&peer, &header, &data, |_| true, Instant::now()).unwrap();
+        (broker, mailbox)
+    }
+
+    /// Runs a round at a time when all checks are due. Calls `read` after every batch.
+    fn run_round(broker: &Broker, round: i64, mut read: impl FnMut()) {
+        broker.transactions.poll(broker, now_ms()).unwrap().unwrap();
+        let context = &broker.transaction_context;
+        let mut round = Round::begin(context, now_ms() + 60_000 * (1 + round), 0);
+        while round.send_batch(context) {
+            read();
+        }
+        read();
+        round.end(context);
+    }
+
+    /// Runs a round and returns the `TRANSACTION_CHECK_TIMES` of the checks that the producer received.
+    fn check_numbers(broker: &Broker, mailbox: &Mailbox, round: i64) -> Vec<String> {
+        let mut numbers = Vec::new();
+        run_round(broker, round, || {
+            let (mut received, mut tokens) = (Vec::new(), Vec::new());
+            mailbox.take(&mut received, &mut tokens);
+            let mut rest = &received[..];
+            while let Frame::Frame(check, used) = frame::decode(rest) {
+                let Decoded::Record(half) = message::decode(check.body, check.body.len()) else { panic!() };
+                numbers.push(properties::get(half.properties, "TRANSACTION_CHECK_TIMES").unwrap().to_owned());
+                rest = &rest[used..];
+            }
+        });
+        numbers
+    }
+
+    #[test]
+    fn busy_producer_gets_one_numbered_check_per_half_message_and_round() {
+        let dir = tempfile::tempdir().unwrap();
+        let (broker, mailbox) = open_with_halves(dir.path());
+        assert_eq!(check_numbers(&broker, &mailbox, 0), ["1"; HALVES]);
+        assert_eq!(check_numbers(&broker, &mailbox, 1), ["2"; HALVES]);
+    }
+
+    #[test]
+    fn check_numbers_continue_after_recovery_from_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let (broker, mailbox) = open_with_halves(dir.path());
+        // Recovery drops rounds that lie in the future, so this half message is due at once and the rounds run now.
+        put_half_with(&broker, "due", "CHECK_IMMUNITY_TIME_IN_SECONDS\u{1}0");
+        for expected in ["1", "2", "3"] {
+            assert_eq!(check_numbers(&broker, &mailbox, -1).last().unwrap(), expected);
+            broker.transactions.end_generation(&broker);
+            broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
+        }
+    }
+
+    #[test]
+    fn unchecked_half_messages_are_not_discarded() {
+        let dir = tempfile::tempdir().unwrap();
+        let (broker, _mailbox) = open_with_halves(dir.path());
+        let checks = broker.config.transactions.check_max as i64;
+        (0..checks + 2).for_each(|round| run_round(&broker, round, || ()));
+        assert_eq!(broker.transactions.open(), HALVES);
+    }
+}

@@ -1,0 +1,89 @@
+//! Restarts the checks of a half message (RESUME_CHECK_HALF_MESSAGE). A discarded transaction is reopened by storing
+//! its half message again.
+
+use std::time::Instant;
+
+use protocol::message::{self, Decoded, NewRecord, Record};
+use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC};
+use protocol::requests::ResumeCheckHalfMessage;
+use store::Batch;
+
+use super::resolve::not_open;
+use super::{TransactionContext, checks, half};
+use crate::base::clock::now_ms;
+use crate::base::error::{ResponseError, append_error};
+use crate::base::quotas;
+use crate::log::writes::acks::AckCondition;
+use crate::log::writes::append::{self, Appended, append};
+use crate::log::writes::copy::copy_to;
+use crate::messaging::reads::by_offset;
+use crate::messaging::schedule::pending;
+
+/// Restarts the checks and sends one immediately, without waiting for the next round. Blocks on disk I/O.
+///
+/// # Errors
+/// The id is not that of a half message, or the transaction is already resolved.
+pub fn resume(
+    context: &TransactionContext,
+    r: &ResumeCheckHalfMessage<'_>,
+    may_block: bool,
+) -> Result<Option<AckCondition>, ResponseError> {
+    let id = &*r.msg_id;
+    let no_id = || {
+        ResponseError::invalid(format!("msgId {id} is no offset id, which has 32 or 56 hexadecimal digits"))
+    };
+    let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
+
+    let missing = || by_offset::missing(physical as i64);
+    let bytes = by_offset::message(context, physical as i64, may_block)?;
+    let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
+    quotas::charge_copy(bytes.len())?;
+
+    let (physical, ack_condition) = match record.topic {
+        HALF_TOPIC => (physical, None),
+        CHECK_MAX_TIME_TOPIC => reopen(context, &record)?,
+        topic => {
+            return Err(ResponseError::failed(format!("message {id} of topic {topic} is no half message")));
+        }
+    };
+
+    if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
+        return Err(not_open(physical));
+    }
+    if let Some(group) = context.transactions.group_of(physical) {
+        checks::send_check(context, &group, physical, 0);
+    }
+    Ok(ack_condition)
+}
+
+/// Stores the half message of a discarded transaction again. Returns its physical offset.
+fn reopen(
+    context: &TransactionContext,
+    discarded: &Record<'_>,
+) -> Result<(u64, Option<AckCondition>), ResponseError> {
+    let topic = pending::target(discarded).map_or("", |(topic, _)| topic);
+    if context.topics.get(topic).is_none() {
+        let remark = format!("the message is for topic {topic}, which does not exist: create it first");
+        return Err(ResponseError::no_topic(remark));
+    }
+
+    let mut batch = Batch::default();
+    let generation = context.store.role_generation();
+    batch.set_role_generation(generation);
+    context.transactions.admit_half(context, topic, None, generation)?;
+
+    let queue = context.system_queue(HALF_TOPIC, 0);
+    let properties = half::without_check_count(discarded.properties);
+    let record = NewRecord {
+        store_host: context.address(),
+        properties: &properties,
+        ..copy_to(discarded, HALF_TOPIC, 0)
+    };
+    append::push(&mut batch, queue, &record);
+
+    let Appended { ack_condition, failure, .. } = append(context, &mut batch, Instant::now());
+    match (batch.stored(0), failure) {
+        (Some(stored), _) => Ok((stored.physical, ack_condition)),
+        (None, failure) => Err(append_error(failure.as_ref())),
+    }
+}

@@ -1,0 +1,74 @@
+//! Ends working connections gracefully, so that their clients connect again by a better way. That applies to:
+//!
+//! - connections from before the switch to relays (`relayedSince`), which no relay protects;
+//! - connections that a relay asks for, because it stops or because their own broker is back;
+//! - connections that a [redirect](super::redirected) may have left on a slave.
+//!
+//! A move must fail no send. A producer that does not follow `GO_AWAY` therefore moves only when it pauses.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::redirected;
+use super::redirected::{MARGIN_S, Review};
+use crate::base::clock::blocking;
+use crate::server::broker::Broker;
+
+/// The wake-up token that makes a connection end, unless that could fail a send.
+pub(super) const MOVE_TOKEN: u64 = u64::MAX - 2;
+/// Clients send a heartbeat every 30 s, also on a new connection.
+const HEARTBEAT_WAIT: Duration = Duration::from_secs(35);
+
+/// The time between two reviews, and so the least time for which a quiet connection has had no request.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Reviews the connections until cancelled, also for [`redirected`].
+pub async fn run(broker: Arc<Broker>) {
+    let mut was_master_at = Instant::now();
+    for turn in 0.. {
+        tokio::time::sleep(INTERVAL).await;
+        if broker.role.is_master() {
+            was_master_at = Instant::now();
+        }
+
+        let now = Review { turn, now_s: redirected::now_s(), not_master_for: was_master_at.elapsed() };
+        redirected::review(&broker, now);
+        review(&broker, now);
+    }
+}
+
+/// Moves the connection that the relay at `relay` has for `client`.
+pub fn release(broker: &Broker, relay: IpAddr, client: SocketAddr) {
+    if let Some(mailbox) = broker.accepted.find(relay, client) {
+        mailbox.token(MOVE_TOKEN);
+    }
+}
+
+/// Moves the connections from before the switch to relays, and forgets those that have moved.
+pub fn review(broker: &Broker, review: Review) {
+    let relayed_since_s = broker.live.load().relayed_since_s;
+    let until_s = relayed_since_s.saturating_add(MARGIN_S);
+    if relayed_since_s > 0 && review.now_s > until_s {
+        let direct = broker.accepted.select(|accepted_s| accepted_s <= until_s);
+        direct.iter().for_each(|(_, mailbox)| mailbox.token(MOVE_TOKEN));
+    }
+
+    forget_moved(broker, review.turn);
+}
+
+fn forget_moved(broker: &Broker, turn: usize) {
+    let mut moved = broker.moved.take();
+    if moved.is_empty() {
+        return;
+    }
+
+    let needed = blocking(|| broker.clients.needed_connections(turn));
+    let is_over = |(connection, at): &mut (u64, Instant)| {
+        !needed.contains(connection) || at.elapsed() >= HEARTBEAT_WAIT
+    };
+    for (connection, _) in moved.extract_if(.., is_over) {
+        broker.clients.closed(connection, |group| broker.notifies_consumers(group));
+    }
+    broker.moved.keep(moved);
+}

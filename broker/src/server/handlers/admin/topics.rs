@@ -1,0 +1,179 @@
+//! Admin requests that create, update, list and delete topics, and return their statistics.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
+use protocol::bodies::topic_config::{
+    CreateTopicList, TopicConfig, TopicConfigAndMappingSerializeWrapper, TopicConfigSerializeWrapper,
+    TopicFilterType,
+};
+use protocol::bodies::topic_list::TopicList;
+use protocol::json::JsonBody;
+use protocol::requests::{CreateTopic, GetPage, GetPageReply, TopicName};
+
+use super::{attributes, pages};
+use crate::base::error::ResponseError;
+use crate::catalog::limits;
+use crate::catalog::tables::MAX_CONFIG;
+use crate::catalog::tables::topics::{MAX_QUEUES, check_name, queues_in_use};
+use crate::catalog::tables::usage::Size;
+use crate::messaging::consumption::cascade;
+use crate::messaging::pop::revive;
+use crate::messaging::reads::archive_retention;
+use crate::messaging::reads::cold::{self, Estimate};
+use crate::messaging::response::HandlerResult;
+use crate::server::broker::Broker;
+
+/// Creates or updates a topic.
+pub fn put(broker: &Broker, r: CreateTopic<'_>) -> Result<(), ResponseError> {
+    let old = stored_attributes(broker, &r.topic);
+    let attributes = attributes::TOPIC.apply_text(old, r.attributes.as_deref().unwrap_or(""))?;
+    let topic = TopicConfig {
+        topic_name: r.topic.into_owned(),
+        read_queue_nums: r.read_queue_nums,
+        write_queue_nums: r.write_queue_nums,
+        perm: r.perm,
+        topic_filter_type: r
+            .topic_filter_type
+            .and_then(|t| TopicFilterType::from_name(&t))
+            .unwrap_or_default(),
+        topic_sys_flag: r.topic_sys_flag.unwrap_or(0),
+        order: r.order,
+        attributes,
+    };
+
+    check_config(broker, &topic)?;
+    broker.put_topic(topic)
+}
+
+/// Creates or updates several topics. All are validated before any is stored.
+pub fn put_list(broker: &Broker, list: CreateTopicList) -> Result<(), ResponseError> {
+    let mut list = list.topic_config_list;
+    let mut bytes = 0;
+    for topic in &mut list {
+        let old = stored_attributes(broker, &topic.topic_name);
+        topic.attributes = attributes::TOPIC.apply_map(old, &topic.attributes)?;
+        bytes += Size::of_topic(topic).bytes;
+        limits::check_list(broker, bytes)?;
+    }
+
+    list.iter().try_for_each(|t| check_config(broker, t))?;
+    broker.put_topics(list)
+}
+
+pub(super) fn check_config(broker: &Broker, topic: &TopicConfig) -> Result<(), ResponseError> {
+    let name = &topic.topic_name;
+    check_name(name).map_err(ResponseError::invalid)?;
+    if broker.topics.is_system(name) {
+        return Err(ResponseError::invalid(format!("The topic[{name}] is conflict with system topic.")));
+    }
+
+    for (what, n) in [("readQueueNums", topic.read_queue_nums), ("writeQueueNums", topic.write_queue_nums)] {
+        if !(0..=MAX_QUEUES).contains(&n) {
+            return Err(ResponseError::invalid(format!("{what} {n} is not between 0 and {MAX_QUEUES}")));
+        }
+    }
+    if !(0..16).contains(&topic.perm) {
+        return Err(ResponseError::invalid(format!(
+            "perm {} is not a combination of 4 (read), 2 (write) and 1 (inherit)",
+            topic.perm
+        )));
+    }
+
+    let bytes = topic.encode().len();
+    if bytes > MAX_CONFIG {
+        let remark = format!("topic[{name}]: {bytes} bytes of settings are more than {MAX_CONFIG}");
+        return Err(ResponseError::invalid(remark));
+    }
+
+    archive_retention::check_topic(broker, topic)
+}
+
+fn stored_attributes(broker: &Broker, topic: &str) -> BTreeMap<String, String> {
+    broker.topics.get(topic).map(|topic| topic.attributes.clone()).unwrap_or_default()
+}
+
+/// Deletes a topic with its messages and the offsets on it. A gateway names the group for which it deletes a retry
+/// topic; the topic then stays if it may hold the POP retries of another group.
+pub fn delete(broker: &Broker, r: &TopicName<'_>, for_group: Option<&str>) -> Result<(), ResponseError> {
+    check_deletable(broker, &r.topic)?;
+
+    if let Some(group) = for_group
+        && broker.topics.get(&r.topic).is_some()
+        && revive::owners(broker, &r.topic).any(|(owner, _)| owner != group)
+    {
+        return Ok(());
+    }
+    cascade::delete_topic(&broker.consumption_context, &r.topic)
+}
+
+pub(super) fn check_deletable(broker: &Broker, topic: &str) -> Result<(), ResponseError> {
+    if topic.trim().is_empty() {
+        return Err(ResponseError::invalid("The specified topic is blank."));
+    }
+    if broker.topics.is_system(topic) {
+        return Err(ResponseError::invalid(format!("The topic[{topic}] is conflict with system topic.")));
+    }
+    Ok(())
+}
+
+/// Accepts a topic deletion on a slave of a fixed (not elected) master without deleting anything; the deletion is
+/// replicated from the master. Apache tools send it to every member in any order and stop at the first error. In
+/// controller mode, slaves forward the request instead.
+pub fn delete_on_slave() -> HandlerResult {
+    HandlerResult::remark("a slave deletes a topic when its master does")
+}
+
+/// Returns all topics, or a page of them.
+pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
+    let all = broker.topics.snapshot();
+    let page = pages::page(&all.topics, r.topic_seq).iter();
+    let topic_config_table = page.map(|topic| (topic.topic_name.clone(), (**topic).clone())).collect();
+    let body: TopicConfigAndMappingSerializeWrapper =
+        TopicConfigSerializeWrapper { data_version: all.version, topic_config_table }.into();
+    let total_topic_num = r.topic_seq.map(|_| all.topics.len() as i32);
+    HandlerResult::fields_and_bytes(GetPageReply { total_topic_num, total_group_num: None }, body.encode())
+}
+
+/// Returns one topic.
+pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, ResponseError> {
+    let remark = || format!("No topic in this broker. topic: {}", r.topic);
+    broker.topics.get(&r.topic).ok_or_else(|| ResponseError::no_topic(remark()).with_remedy_for(&r.topic))
+}
+
+/// Returns the bounds of a topic's queues. Blocks on disk I/O.
+pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<Estimate<TopicStatsTable>, ResponseError> {
+    let topic = find(broker, &r.topic)?;
+    let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
+    let mut table = TopicStatsTable { topic_put_tps, ..Default::default() };
+    let mut is_pending = false;
+
+    for id in 0..queues_in_use(&topic) {
+        let mut offset = TopicOffset::default();
+        if let Some(queue) = broker.store.queue(&r.topic, id as u32) {
+            let min = cold::estimate_first_offset(broker, &queue);
+            is_pending |= min.is_pending;
+            let max = queue.next();
+            offset.min_offset = min.value as i64;
+            offset.max_offset = max as i64;
+            let last = queue.last_entry(true).map_err(ResponseError::failed)?;
+            offset.last_update_timestamp =
+                last.map_or(Ok(None), |e| broker.store.intact_store_time(&e))?.unwrap_or(0);
+        }
+        table.offset_table.insert(broker.message_queue(&r.topic, id), offset);
+    }
+    Ok(Estimate { value: table, is_pending })
+}
+
+/// Returns the system topics.
+pub fn system(broker: &Broker) -> TopicList {
+    let topic_list = broker.topics.system_names().iter().cloned().collect();
+    TopicList { topic_list, broker_addr: Some(broker.advertised_address()) }
+}
+
+/// Returns a topic, or the error that Java's statistics requests give for an unknown one.
+pub(super) fn find(broker: &Broker, topic: &str) -> Result<Arc<TopicConfig>, ResponseError> {
+    let missing = || ResponseError::no_topic(format!("topic[{topic}] not exist")).with_remedy_for(topic);
+    broker.topics.get(topic).ok_or_else(missing)
+}

@@ -1,0 +1,178 @@
+//! QUERY_CONSUMER_OFFSET (14) and UPDATE_CONSUMER_OFFSET (15).
+
+use protocol::bodies::heartbeat::ConsumeFromWhere;
+use protocol::bodies::subscriptions::StartTime;
+use protocol::codes::ResponseCode;
+use protocol::names::RETRY_PREFIX;
+use protocol::requests::{OffsetReply, QueryConsumerOffset, UpdateConsumerOffset};
+use store::Queue;
+
+use crate::base::caller::Caller;
+use crate::base::clock::{blocking, now_ms};
+use crate::base::error::{Medium, ResponseError};
+use crate::catalog::tables::topics::MAX_QUEUES;
+use crate::log::writes::acks::AckCondition;
+use crate::messaging::reads::in_memory;
+use crate::messaging::subscriptions::{deleted_unread, read_history, start_time};
+use crate::server::broker::Broker;
+
+/// How far back Java's client starts with `CONSUME_FROM_TIMESTAMP`, unless the application sets a time.
+const DEFAULT_LOOKBACK_MS: i64 = 30 * 60_000;
+
+/// Returns a group's committed offset. Without one, returns where its start time lies in the queue. A new group gets 0
+/// if the queue's first message is in memory, regardless of the consumer's start position, and otherwise
+/// QUERY_NOT_FOUND, so that the client decides.
+///
+/// # Errors
+/// In controller mode, a slave that is behind rejects the query if it has no offset. The master may have one, and a
+/// consumer that is treated as new would skip messages.
+pub fn query(
+    broker: &Broker,
+    r: &QueryConsumerOffset<'_>,
+    may_block: bool,
+) -> Result<OffsetReply, ResponseError> {
+    if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
+        return Ok(OffsetReply { offset });
+    }
+    if !broker.role.is_master() && broker.failover.as_ref().is_some_and(|failover| !failover.was_in_sync()) {
+        return Err(ResponseError::unavailable("this slave is not in sync, and the master is unreachable"));
+    }
+    if r.set_zero_if_not_found == Some(false) {
+        return Err(not_found("Not found, do not set to zero, maybe this group boot first"));
+    }
+
+    let group = &*r.consumer_group;
+    let is_new = start_time::find(broker, group, &r.topic).is_none();
+    if is_new && is_starting_on_slave(broker, group) {
+        commit_starts(broker, group, &r.topic, may_block)?;
+    }
+
+    let offset = match broker.offsets.get(group, &r.topic, r.queue_id) {
+        Some(committed) => Some(committed),
+        None => start_in(broker, group, &r.topic, r.queue_id, may_block)?.map(|offset| offset as i64),
+    };
+    let not_started = || not_found("Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first");
+    offset.map(|offset| OffsetReply { offset }).ok_or_else(not_started)
+}
+
+/// Commits where a new group starts in every queue of a topic. A slave cannot record a start time, but it sends commits
+/// to its master.
+fn commit_starts(broker: &Broker, group: &str, topic: &str, may_block: bool) -> Result<(), ResponseError> {
+    // All are found first, because a group with an offset is no longer new.
+    let queues = 0..broker.topics.get(topic).map_or(0, |config| config.read_queue_nums);
+    let starts: Vec<_> = queues
+        .map(|id| Ok((id, start_in(broker, group, topic, id, may_block)?)))
+        .collect::<Result<_, ResponseError>>()?;
+    if starts.iter().all(|(_, offset)| offset.is_some()) {
+        // If there is no room, the consumer's own commits report that.
+        starts
+            .into_iter()
+            .for_each(|(id, offset)| _ = broker.commit_offset(group, topic, id, offset.unwrap_or(0) as i64));
+    }
+    Ok(())
+}
+
+fn start_in(
+    broker: &Broker,
+    group: &str,
+    topic: &str,
+    queue_id: i32,
+    may_block: bool,
+) -> Result<Option<u64>, ResponseError> {
+    match u32::try_from(queue_id).ok().and_then(|id| broker.store.queue(topic, id)) {
+        Some(queue) => start_offset(broker, group, &queue, may_block),
+        // The queue has never held a message, so offset 0 skips nothing.
+        None => Ok(broker.topics.get(topic).map(|_| 0)),
+    }
+}
+
+/// Returns where a group starts in a queue in which it has no offset, or `None` if the client decides.
+fn start_offset(
+    broker: &Broker,
+    group: &str,
+    queue: &Queue,
+    may_block: bool,
+) -> Result<Option<u64>, ResponseError> {
+    let (min, max) = queue.bounds();
+    if max == 0 || (min == 0 && in_memory::has_first_message(broker, queue, may_block)?) {
+        return Ok(Some(0));
+    }
+
+    let is_own_retry_topic = queue.topic.strip_prefix(RETRY_PREFIX) == Some(group);
+    let wants_older = matches!(
+        broker.clients.start_position(group),
+        Some(ConsumeFromWhere::ConsumeFromFirstOffset | ConsumeFromWhere::ConsumeFromTimestamp)
+    );
+    let start = match start_time::find(broker, group, &queue.topic) {
+        _ if is_own_retry_topic => StartTime::FIRST,
+        // The client's time may now lie after the start. Nobody knows the time that it had then.
+        Some(start)
+            if (start.reads_older || wants_older) && now_ms() - start.time_ms > DEFAULT_LOOKBACK_MS =>
+        {
+            StartTime::FIRST
+        }
+        Some(start) => start,
+        None => return Ok((is_starting_on_slave(broker, group) && !wants_older).then_some(max)),
+    };
+
+    if start.time_ms > 0 && !may_block {
+        return Err(ResponseError::pending(Medium::Disk));
+    }
+    let offset = start_time::offset(broker, queue, start)?;
+    if offset > min {
+        return Ok((!wants_older && !start.reads_older).then_some(offset));
+    }
+
+    // The master may have earlier messages than a slave, and moves a consumer forward if it does not.
+    let offset = if broker.role.is_master() { offset } else { 0 };
+    blocking(|| deleted_unread::on_skipped(broker, group, queue, 0..offset));
+    Ok(Some(offset))
+}
+
+fn is_starting_on_slave(broker: &Broker, group: &str) -> bool {
+    !broker.role.is_master() && broker.clients.start_position(group).is_some()
+}
+
+fn not_found(remark: &str) -> ResponseError {
+    ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark)
+}
+
+/// Commits a group's offset. In controller mode, a two-way request is acknowledged only after replication, so that the
+/// next master has the offset. `start_age_ms` is a Gantry extension: how long ago a group that is new here started.
+pub fn update(
+    broker: &Broker,
+    caller: &Caller,
+    r: &UpdateConsumerOffset<'_>,
+    start_age_ms: Option<i64>,
+) -> Result<Option<AckCondition>, ResponseError> {
+    // Require an existing group and topic, so that clients cannot fill the table with arbitrary names.
+    if broker.group_or_create(&r.consumer_group)?.is_none() {
+        return Err(ResponseError::no_group(format!("Group {} not exist!", r.consumer_group)));
+    }
+    if broker.topics.get(&r.topic).is_none() {
+        return Err(
+            ResponseError::no_topic(format!("Topic {} not exist!", r.topic)).with_remedy_for(&r.topic)
+        );
+    }
+    if !(0..MAX_QUEUES).contains(&r.queue_id) || r.commit_offset < 0 {
+        let remark = format!("offset {} of queue {} is invalid", r.commit_offset, r.queue_id);
+        return Err(ResponseError::invalid(remark));
+    }
+
+    if let Some(age_ms) = start_age_ms {
+        let start = StartTime::at(now_ms().saturating_sub(age_ms.max(0)).max(0));
+        start_time::record_if_new(broker, &r.consumer_group, &r.topic, start);
+    }
+
+    if let Some(queue) = broker.store.queue(&r.topic, r.queue_id as u32) {
+        read_history::on_position(broker, &r.consumer_group, &queue, r.commit_offset);
+    }
+    broker.commit_offset(&r.consumer_group, &r.topic, r.queue_id, r.commit_offset)?;
+    if caller.oneway {
+        return Ok(None);
+    }
+
+    broker.replicate_offsets();
+    let is_elected = broker.failover.is_some() && broker.role.is_master();
+    Ok(is_elected.then(|| broker.metadata.ack_condition(broker)).flatten())
+}

@@ -1,0 +1,108 @@
+//! GET_MAX_OFFSET (30), GET_MIN_OFFSET (31), SEARCH_OFFSET_BY_TIMESTAMP (29), GET_EARLIEST_MSG_STORETIME (32).
+
+use std::sync::Arc;
+
+use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
+use store::Queue;
+
+use crate::base::clock::blocking;
+use crate::base::error::ResponseError;
+use crate::log::cursor::first_entry;
+use crate::messaging::reads::cold;
+use crate::server::broker::Broker;
+
+fn find(broker: &Broker, topic: &str, queue_id: i32) -> Option<Arc<Queue>> {
+    broker.store.queue(topic, u32::try_from(queue_id).ok()?)
+}
+
+/// Returns the offset the next message of a queue will have.
+pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
+    let offset = find(broker, &r.topic, r.queue_id).map_or(0, |q| q.bounds().1) as i64;
+    OffsetReply { offset }
+}
+
+/// Returns the offset of the first message of a queue.
+pub fn min(broker: &Broker, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseError> {
+    let offset = find(broker, &r.topic, r.queue_id).map_or(Ok(0), |q| cold::first_offset(broker, &q))? as i64;
+    Ok(OffsetReply { offset })
+}
+
+/// Returns the first offset stored at a time or later; with `UPPER` the last one stored then or earlier.
+pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, ResponseError> {
+    daemon::tasks::injection_point("offset-search");
+
+    let upper = r.boundary_type.as_deref().is_some_and(|b| b.eq_ignore_ascii_case("UPPER"));
+    let offset = match find(broker, &r.topic, r.queue_id) {
+        None => 0,
+        Some(queue) => blocking(|| -> Result<u64, ResponseError> {
+            if !upper {
+                let offset = cold::offset_at_or_after(broker, &queue, r.timestamp)?;
+                // The master may have earlier messages, and moves a consumer forward if it does not.
+                let may_be_earlier =
+                    !broker.role.is_master() && offset == queue.bounds().0 && broker.lacks_segments();
+                return Ok(if may_be_earlier { 0 } else { offset });
+            }
+            let later = cold::offset_at_or_after(broker, &queue, r.timestamp.saturating_add(1))?;
+            // As in Java, a time before the first message yields the minimum offset.
+            Ok(later.saturating_sub(1).max(cold::first_offset_or_lower(broker, &queue)))
+        })?,
+    };
+    Ok(OffsetReply { offset: offset as i64 })
+}
+
+/// Returns when the first message of a queue was stored.
+pub fn earliest(broker: &Broker, r: &QueueBound<'_>) -> Result<TimestampReply, ResponseError> {
+    let queue = find(broker, &r.topic, r.queue_id);
+    let timestamp = queue.map_or(Ok(None), |queue| store_time(broker, &queue, 0))?;
+    Ok(TimestampReply { timestamp: timestamp.unwrap_or(-1) })
+}
+
+/// Returns the store time of the first message at or after an offset, if there is one and it is intact.
+pub(crate) fn store_time(
+    broker: &Broker,
+    queue: &Arc<Queue>,
+    offset: u64,
+) -> Result<Option<i64>, ResponseError> {
+    if let Some(time_ms) = cold::store_time(broker, queue, offset)? {
+        return Ok(Some(time_ms));
+    }
+
+    blocking(|| {
+        let entry = first_entry(queue, offset).map_err(ResponseError::failed)?;
+        Ok(entry.map_or(Ok(None), |entry| broker.store.intact_store_time(&entry))?)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::message::NewRecord;
+    use store::Batch;
+    use store::disk::memory::MemoryDisk;
+
+    use crate::testing::broker;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn search_boundaries_match_java_with_equal_timestamps() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let find = |timestamp, boundary: Option<&'static str>| {
+            let boundary_type = boundary.map(Into::into);
+            let request = SearchOffset { topic: "T".into(), queue_id: 0, timestamp, boundary_type };
+            search(&broker, &request).unwrap().offset
+        };
+        assert_eq!((find(100, None), find(100, Some("UPPER"))), (0, 0), "nothing was ever stored");
+        for time in [100, 100, 200, 200, 200, 300] {
+            let mut batch = Batch::default();
+            let queue = broker.store.queue_or_create("T", 0).unwrap();
+            batch.push(queue, &NewRecord::of("T", 0, b"x"), 0, std::iter::empty());
+            broker.store.append(&mut batch, time).unwrap();
+        }
+        for (time, lower, upper) in
+            [(99, 0, 0), (100, 0, 1), (150, 2, 1), (200, 2, 4), (299, 5, 4), (300, 5, 5), (301, 6, 5)]
+        {
+            let found = (find(time, None), find(time, Some("lower")), find(time, Some("upper")));
+            assert_eq!(found, (lower, lower, upper), "{time}");
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! The background tasks that a broker runs in every role.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use daemon::health::Health;
+use daemon::tasks::{Tasks, injection_point};
+use remoting::ticks;
+use tokio::sync::watch;
+use tracing::{info, warn};
+
+use crate::cluster::{disk_health, repair};
+use crate::log::role::Role;
+use crate::messaging::retention;
+use crate::server::broker::Broker;
+use crate::server::metrics;
+
+/// Interval for expiring inactive clients and sampling rates.
+const CLIENT_SCAN_INTERVAL: Duration = Duration::from_secs(10);
+/// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
+const RETENTION_HOLD_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Interval for comparing the features in use with those that the store lists.
+const FEATURE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Starts the tasks of a broker that serves clients.
+pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch::Receiver<bool>) -> Tasks {
+    let mut background = Tasks::default();
+    maintain_store(broker, health, &mut background);
+    background.spawn("repair", repair::run(broker.repair_context.clone()));
+    background.spawn("topic-restores", crate::cluster::archive::topic::run(broker.archive_context.clone()));
+    background
+        .spawn("password-resealing", crate::server::request::auth::reseal_on_key_change(broker.clone()));
+    background.spawn("revocation", crate::server::connection::revocation::run(broker.clone()));
+    background.spawn("redirected-connections", crate::server::connection::moves::run(broker.clone()));
+    background.spawn("client-scan", watch_clients(broker.clone()));
+    let b = broker.clone();
+    background
+        .spawn("lite-expiry", async move { crate::messaging::lite::expiry::run(&b.lite_context).await });
+    background
+        .spawn("mqtt-maintenance", crate::messaging::mqtt::maintenance::run(broker.mqtt_context.clone()));
+    background.spawn("offset-replication", replicate_offsets(broker.clone()));
+    background.spawn("readiness", watch_readiness(broker.clone(), health.clone(), is_registered));
+    background
+}
+
+/// Starts the tasks that a store needs whether or not the broker serves clients.
+pub(super) fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut Tasks) {
+    tasks.spawn("offset-persistence", persist_offsets(broker.clone()));
+    tasks.spawn("features", record_features(broker.clone()));
+    tasks.spawn("disk-health", disk_health::watch(broker.catalog.clone(), health.clone()));
+    tasks.spawn("retention-hold", update_retention_hold(broker.clone()));
+    let broker = broker.clone();
+    tasks.spawn("timer-index", async move {
+        crate::messaging::timer::maintain_runs(&broker, &broker.timers).await
+    });
+}
+
+/// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has
+/// caught up.
+async fn watch_readiness(broker: Arc<Broker>, health: Health, mut registered: watch::Receiver<bool>) {
+    let mut role = broker.role.changes();
+    let mut link = broker.role.link().changes();
+    let mut replica_state = broker.failover.as_ref().map(|failover| failover.replica_state());
+    let mut previous = None;
+    let mut settings = broker.live.changes();
+
+    loop {
+        settings.mark_unchanged();
+        role.mark_unchanged();
+        link.mark_unchanged();
+
+        let registered_once = *registered.borrow_and_update() || broker.live.load().name_servers.is_empty();
+        let current = match &mut replica_state {
+            _ if !registered_once => Err("not registered at any name server".to_owned()),
+            Some(replica_state) => replica_state.borrow_and_update().ready.clone(),
+            None => readiness(broker.role.current()),
+        };
+
+        if previous.as_ref() != Some(&current) {
+            match &current {
+                Ok(()) => {
+                    health.set_ready();
+                    info!(address = %broker.advertised_address(), name = broker.config.name, "broker ready");
+                }
+                Err(reason) => {
+                    health.set_not_ready(reason);
+                    if previous == Some(Ok(())) {
+                        info!("broker no longer ready: {reason}");
+                    }
+                }
+            }
+            previous = Some(current);
+        }
+
+        tokio::select! {
+            Ok(()) = registered.changed() => {}
+            Ok(()) = settings.changed() => {}
+            Ok(()) = role.changed() => {}
+            Ok(()) = link.changed() => {}
+            Some(()) = async { replica_state.as_mut()?.changed().await.ok() } => {}
+        }
+    }
+}
+
+fn readiness(role: Role<'_>) -> Result<(), String> {
+    match role {
+        Role::Master(_) => Ok(()),
+        Role::Slave(link) => link.readiness(),
+        Role::Idle => Err("neither master nor slave yet".to_owned()),
+    }
+}
+
+async fn persist_offsets(broker: Arc<Broker>) {
+    loop {
+        ticks::next(broker.config.offset_interval).await;
+        let work = broker.clone();
+        let persist = move || {
+            injection_point("offset-write");
+            work.persist_offsets()
+        };
+        if let Ok(Err(e)) = tokio::task::spawn_blocking(persist).await {
+            warn!("consumer offsets not written, retrying: {e}");
+        }
+    }
+}
+
+/// Records the features that come into use without a change of settings, such as by replication.
+async fn record_features(broker: Arc<Broker>) {
+    loop {
+        crate::base::clock::blocking(|| broker.record_features());
+        ticks::next(FEATURE_INTERVAL).await;
+    }
+}
+
+/// Periodically logs consumer offsets for slaves.
+async fn replicate_offsets(broker: Arc<Broker>) {
+    loop {
+        ticks::next(broker.config.ha.offset_interval).await;
+        broker.replicate_offsets();
+    }
+}
+
+/// Periodically releases to retention the segments that no longer hold scheduled messages.
+async fn update_retention_hold(broker: Arc<Broker>) {
+    loop {
+        ticks::next(RETENTION_HOLD_INTERVAL).await;
+        crate::base::clock::blocking(|| retention::update_hold(&broker));
+    }
+}
+
+async fn watch_clients(broker: Arc<Broker>) {
+    loop {
+        broker.rates.sample(Instant::now(), crate::base::clock::now_ms());
+        crate::base::clock::blocking(|| {
+            broker.stats.sample(&broker, Instant::now());
+            crate::messaging::consumption::backlog::scan(&broker.consumption_context, Instant::now());
+            metrics::warnings::refresh(&broker, crate::base::clock::now_ms());
+        });
+
+        tokio::time::sleep(CLIENT_SCAN_INTERVAL).await;
+        broker
+            .clients
+            .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
+        broker.locks.expire(Instant::now());
+        broker.expressions.remove_unused();
+        for warning in crate::base::clock::blocking(|| {
+            broker.unordered.scan(&broker.consumption_context, Instant::now())
+        }) {
+            tracing::warn!("{warning}");
+        }
+    }
+}
