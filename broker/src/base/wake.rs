@@ -1,10 +1,57 @@
-//! The handle that wakes a suspended request or a background task.
+//! The reasons to wake a connection, and the handle that wakes a suspended request or a background task.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use remoting::Mailbox;
 use tokio::sync::Notify;
+
+/// Why a connection is woken through its mailbox.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wake {
+    /// The suspended request with this id may have a result.
+    Request(u64),
+    /// The disk pool has finished one of its requests.
+    Disk,
+    /// Permissions have changed, so it must check those of its suspended requests.
+    Recheck,
+    /// It should end if it has had no request since the previous such wake-up.
+    EndIfQuiet,
+    /// It should end, unless that could fail a send.
+    Move,
+}
+
+impl Wake {
+    /// The tokens below this one are the reasons without an id.
+    const FIRST_REQUEST: u64 = 4;
+
+    /// Wakes the connection that owns `mailbox`.
+    pub fn send(self, mailbox: &Mailbox) {
+        mailbox.token(self.token());
+    }
+
+    /// Returns the token that stands for this reason in a mailbox.
+    pub fn token(self) -> u64 {
+        match self {
+            Wake::Disk => 0,
+            Wake::Recheck => 1,
+            Wake::EndIfQuiet => 2,
+            Wake::Move => 3,
+            Wake::Request(id) => Wake::FIRST_REQUEST + id,
+        }
+    }
+
+    /// The inverse of [`Wake::token`].
+    pub fn of_token(token: u64) -> Wake {
+        match token {
+            0 => Wake::Disk,
+            1 => Wake::Recheck,
+            2 => Wake::EndIfQuiet,
+            3 => Wake::Move,
+            Wake::FIRST_REQUEST.. => Wake::Request(token - Wake::FIRST_REQUEST),
+        }
+    }
+}
 
 /// Wakes a suspended request or a background task, so that it is polled again.
 #[derive(Clone)]
@@ -47,8 +94,27 @@ impl WakeHandle {
     /// Schedules a poll of the request. One call is enough: a request that keeps waiting registers a new handle.
     pub fn wake(&self) {
         match &self.target {
-            WakeTarget::Connection(mailbox) => mailbox.token(self.token),
+            WakeTarget::Connection(mailbox) => Wake::Request(self.token).send(mailbox),
             WakeTarget::Task(notify) => notify.notify_one(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_reason_has_its_own_token() {
+        for wake in [
+            Wake::Disk,
+            Wake::Recheck,
+            Wake::EndIfQuiet,
+            Wake::Move,
+            Wake::Request(0),
+            Wake::Request(1 << 60),
+        ] {
+            assert_eq!(Wake::of_token(wake.token()), wake);
         }
     }
 }

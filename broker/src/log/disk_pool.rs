@@ -18,9 +18,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout_at;
 
 use crate::base::budget::{Budget, Reservation};
-
-/// Tells a connection that [`DiskQueue::take_finished`] has a job.
-pub(crate) const DISK_TOKEN: u64 = u64::MAX - 3;
+use crate::base::wake::Wake;
 
 /// The limits of [`Lane::Consumers`].
 pub const CONSUMERS: LaneLimits = LaneLimits { threads: 32, per_connection: 16, shared: 64 };
@@ -137,7 +135,7 @@ impl<J: Job> DiskQueue<J> {
         }
     }
 
-    /// Adds a job. The connection gets one [`DISK_TOKEN`] when it has finished.
+    /// Adds a job. The connection gets one `Wake::Disk` when it has finished.
     pub fn push(&mut self, need: DiskNeed, job: J) {
         let memory = self.queued_bytes.reserve(JOB_BYTES + need.bytes).ok();
         self.over_budget += usize::from(memory.is_none());
@@ -185,7 +183,7 @@ impl<J: Job> DiskQueue<J> {
             // A panic ends only the connection, as it would on the connection's own task.
             let Some(job) = run(threads, job).await else { return mailbox.close() };
             finished.lock().push_back((lane, job));
-            mailbox.token(DISK_TOKEN);
+            Wake::Disk.send(&mailbox);
         });
     }
 }

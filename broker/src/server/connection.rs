@@ -3,9 +3,11 @@
 //! - [`session`]: the entry point of every frame; [`router`]: from a request code to its handler; `forward`: requests for
 //!   the master on another member; `origin`: the client behind a proxy; `throttle`: quotas
 //! - [`pending`]: responses that are sent later; [`consumer_acks`], `storage_wait`, [`subscription_wait`]: what they wait for
-//! - [`moves`], [`redirected`]: which connections should end; [`revocation`]: withdrawn permissions
+//! - [`moves`], [`redirected`]: which connections should end; `ending`: how one ends
+//! - [`revocation`]: withdrawn permissions
 
 pub mod consumer_acks;
+mod ending;
 pub(crate) mod forward;
 pub mod moves;
 mod origin;

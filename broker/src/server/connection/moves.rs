@@ -13,10 +13,9 @@ use std::time::{Duration, Instant};
 use super::redirected;
 use super::redirected::{MARGIN_S, Review};
 use crate::base::clock::blocking;
+use crate::base::wake::Wake;
 use crate::server::broker::Broker;
 
-/// The wake-up token that makes a connection end, unless that could fail a send.
-pub(super) const MOVE_TOKEN: u64 = u64::MAX - 2;
 /// Clients send a heartbeat every 30 s, also on a new connection.
 const HEARTBEAT_WAIT: Duration = Duration::from_secs(35);
 
@@ -41,7 +40,7 @@ pub async fn run(broker: Arc<Broker>) {
 /// Moves the connection that the relay at `relay` has for `client`.
 pub fn release(broker: &Broker, relay: IpAddr, client: SocketAddr) {
     if let Some(mailbox) = broker.accepted.find(relay, client) {
-        mailbox.token(MOVE_TOKEN);
+        Wake::Move.send(&mailbox);
     }
 }
 
@@ -51,7 +50,7 @@ pub fn review(broker: &Broker, review: Review) {
     let until_s = relayed_since_s.saturating_add(MARGIN_S);
     if relayed_since_s > 0 && review.now_s > until_s {
         let direct = broker.accepted.select(|accepted_s| accepted_s <= until_s);
-        direct.iter().for_each(|(_, mailbox)| mailbox.token(MOVE_TOKEN));
+        direct.iter().for_each(|(_, mailbox)| Wake::Move.send(mailbox));
     }
 
     forget_moved(broker, review.turn);

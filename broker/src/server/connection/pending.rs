@@ -28,7 +28,9 @@ use crate::base::clock::sleep_until;
 use crate::base::error::ResponseError;
 use crate::base::tenant::Tenant;
 use crate::base::wake::WakeHandle;
-use crate::log::disk_pool::{DISK_TOKEN, DiskNeed, DiskQueue, Lane};
+use crate::log::disk_pool::DiskNeed;
+use crate::log::disk_pool::DiskQueue;
+use crate::log::disk_pool::Lane;
 use crate::log::writes::acks::AckCondition;
 use crate::log::writes::pending_acks::PendingAcks;
 use crate::log::writes::progress;
@@ -38,7 +40,6 @@ use crate::messaging::reads::redirects::Redirects;
 use crate::messaging::response::{HandlerResult, Replicas, SuspendedRequest, apply_ack_outcome};
 use crate::server::broker::Broker;
 use crate::server::connection::consumer_acks::{ConsumerAcks, SavedBatch};
-use crate::server::connection::revocation::RECHECK_TOKEN;
 use crate::server::connection::throttle;
 use crate::server::handlers::pull_message::{self, Allowed, Outcome};
 use crate::server::handlers::send_message::{PendingSend, SendReply};
@@ -77,7 +78,7 @@ pub struct PendingResponses {
     recreated: RecreationDetector,
     /// Covers `redirects` and `recreated`.
     tracking: Reservation,
-    /// Whether the connection receives [`RECHECK_TOKEN`].
+    /// Whether the connection receives `Wake::Recheck`.
     is_rechecked: bool,
     /// Once the connection is closing: the latest deadline of a write. Requests may still arrive then.
     closing_deadline: Option<Instant>,
@@ -613,24 +614,21 @@ impl PendingResponses {
 
     // ---- connection events ----
 
-    /// Polls the suspended request that was woken with this token.
-    pub fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        if token == DISK_TOKEN {
-            return self.on_disk_token(out);
-        }
-        if token == RECHECK_TOKEN {
-            let revoked = self
-                .suspended
-                .iter()
-                .filter_map(|(token, waiter)| Some((*token, waiter.check_access(&self.broker).err()?)));
-            for (token, denied) in Vec::from_iter(revoked) {
-                if let Some(waiter) = self.take_suspended(token) {
-                    self.revoke(waiter, token, &denied, out);
-                }
+    /// Rejects the suspended requests whose user has lost its permission.
+    pub fn recheck_access(&mut self, out: &mut Vec<u8>) {
+        let revoked = self
+            .suspended
+            .iter()
+            .filter_map(|(token, waiter)| Some((*token, waiter.check_access(&self.broker).err()?)));
+        for (token, denied) in Vec::from_iter(revoked) {
+            if let Some(waiter) = self.take_suspended(token) {
+                self.revoke(waiter, token, &denied, out);
             }
-            return;
         }
+    }
 
+    /// Polls the suspended request that was woken.
+    pub fn on_woken(&mut self, token: u64, out: &mut Vec<u8>) {
         let Some(waiter) = self.take_suspended(token) else { return };
         match waiter.check_access(&self.broker) {
             Ok(()) => Tenant::scope(waiter.tenant.clone(), || self.suspend(waiter, out)),
@@ -882,13 +880,13 @@ mod tests {
         assert_eq!(take_response(&mut out), (ResponseCode::SUCCESS, "at once".to_owned()));
         submit(&mut pending, hour, &mut out);
         let waker = slot.lock().waker.clone().unwrap();
-        pending.on_token(waker.token, &mut out);
+        pending.on_woken(waker.token, &mut out);
         assert!(out.is_empty(), "stays suspended after a spurious wakeup");
         let waker = slot.lock().waker.clone().unwrap();
         slot.lock().value = Some("later");
-        pending.on_token(waker.token, &mut out);
+        pending.on_woken(waker.token, &mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SUCCESS, "later".to_owned()));
-        pending.on_token(waker.token, &mut out);
+        pending.on_woken(waker.token, &mut out);
         submit(&mut pending, Duration::ZERO, &mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SYSTEM_ERROR, String::new()), "it does not wait");
         submit(&mut pending, hour, &mut out);

@@ -15,15 +15,12 @@
 //! A connection ends as in a shutdown, and the client connects again with its next request.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::moves::MOVE_TOKEN;
 use crate::base::clock::{blocking, now_ms};
+use crate::base::wake::Wake;
 use crate::server::broker::Broker;
 
-/// The wake-up token that makes a connection end if it has had no request since the previous one.
-pub(super) const END_IF_QUIET_TOKEN: u64 = u64::MAX - 1;
 /// Covers the time until all nodes have applied a change of a Service, and the difference between two clocks.
 pub(super) const MARGIN_S: u64 = 5;
 /// How long after a redirect its connections are reviewed. What has been in use on the master for so long stays.
@@ -52,11 +49,11 @@ pub fn review(broker: &Broker, review: Review) {
     let affected =
         broker.accepted.select(|accepted_s| periods.iter().any(|period| period.contains(&accepted_s)));
     if review.not_master_for >= ROUTES_REFRESHED {
-        affected.iter().for_each(|(_, mailbox)| mailbox.token(MOVE_TOKEN));
+        affected.iter().for_each(|(_, mailbox)| Wake::Move.send(mailbox));
     } else if !affected.is_empty() {
         let needed = blocking(|| broker.clients.needed_connections(review.turn));
         let spare = affected.iter().filter(|(id, _)| !needed.contains(id));
-        spare.for_each(|(_, mailbox)| mailbox.token(END_IF_QUIET_TOKEN));
+        spare.for_each(|(_, mailbox)| Wake::EndIfQuiet.send(mailbox));
     }
 }
 

@@ -8,11 +8,10 @@ use access::Mode;
 use remoting::ticks;
 
 use crate::base::clock::blocking;
+use crate::base::wake::Wake;
 use crate::server::broker::Broker;
 use crate::server::handlers::lock_queues;
 
-/// The wake-up token that makes a connection check the permissions of its suspended requests.
-pub(super) const RECHECK_TOKEN: u64 = u64::MAX;
 /// Interval between checks for changed permissions. It limits the cost of many changes in a row.
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -36,7 +35,7 @@ pub async fn run(broker: Arc<Broker>) {
 
 fn revoke(broker: &Broker) {
     let authorizer = &broker.access.authorizer;
-    broker.callers.with_suspended.lock().values().for_each(|mailbox| mailbox.token(RECHECK_TOKEN));
+    broker.callers.with_suspended.lock().values().for_each(|mailbox| Wake::Recheck.send(mailbox));
 
     // Locks go before members, so that the rebalance of the remaining members finds the queues free.
     for batch in broker.locks.revoked(authorizer) {

@@ -9,7 +9,6 @@ use std::time::Instant;
 use access::{AuthCache, Meter, Mode};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
-use protocol::header::FIRST_WITH_GO_AWAY;
 use protocol::polls::is_consumer_poll;
 use remoting::{Peer, PeerClass, Service, Session};
 use store::{Batch, Stored};
@@ -18,15 +17,18 @@ use crate::base::caller::{Caller, is_reply, is_send};
 use crate::base::clock::sleep_until;
 use crate::base::error::{ResponseError, append_error};
 use crate::base::tenant::Tenant;
+use crate::base::wake::Wake;
 use crate::catalog::paused_queues::PauseEpoch;
 use crate::log::writes::append::{self, Appended};
 use crate::messaging::response::HandlerResult;
 use crate::server::broker::Broker;
+use crate::server::connection::ending::Ending;
+use crate::server::connection::ending::Forwarded;
+use crate::server::connection::ending::Work;
 use crate::server::connection::forward::{ForwardAction, Forwarder};
-use crate::server::connection::moves::MOVE_TOKEN;
 use crate::server::connection::origin::{self, Proof};
 use crate::server::connection::pending::{PendingResponses, SendResponder, SentBatch};
-use crate::server::connection::redirected::{self, END_IF_QUIET_TOKEN};
+use crate::server::connection::redirected;
 use crate::server::connection::throttle::{self, Throttle};
 use crate::server::connection::{router, storage_wait};
 use crate::server::handlers::send_lite;
@@ -76,17 +78,9 @@ pub struct BrokerSession {
     pending: PendingResponses,
     /// Set only in controller mode.
     forwarder: Option<Box<Forwarder>>,
-    /// Client version in the last send.
-    producer_version: i32,
-    /// Whether a frame has arrived since the last [`END_IF_QUIET_TOKEN`].
-    was_used: bool,
-    /// Whether a send has arrived since the last [`MOVE_TOKEN`].
-    has_sent: bool,
-    has_polled: bool,
+    ending: Ending,
     /// Whether a proxy relays a client on this connection, and has not proved the client's address.
     has_unproved_origin: bool,
-    is_moving: bool,
-    is_stopping: bool,
 }
 
 impl BrokerSession {
@@ -106,13 +100,8 @@ impl BrokerSession {
             received_at: None,
             last_topic: LastTopic::default(),
             stored: Vec::new(),
-            producer_version: 0,
-            was_used: true,
-            has_sent: false,
-            has_polled: false,
+            ending: Ending::new(),
             has_unproved_origin: false,
-            is_moving: false,
-            is_stopping: false,
         }
     }
 
@@ -275,28 +264,30 @@ impl BrokerSession {
         self.pending.respond(Caller::of(frame), received_at, result, out);
     }
 
-    #[cold]
-    fn end_if_quiet(&mut self) {
-        let was_used = std::mem::take(&mut self.was_used);
-        let is_waiting = self.has_pending_responses() || self.pending.has_suspended() || !self.may_read();
-        // Members forward to a pod's own address, which is never redirected.
-        if !was_used && !is_waiting && !self.is_peer_forwarding() {
-            self.peer.mailbox.drain();
+    fn work(&self) -> Work {
+        let forwarded = match &self.forwarder {
+            Some(forwarder) if forwarder.has_pending_work() => Forwarded::Requests,
+            Some(forwarder) if forwarder.has_pending() => Forwarded::Polls,
+            _ => Forwarded::Nothing,
+        };
+
+        Work {
+            has_writes: self.pending.has_pending_writes(),
+            has_disk_reads: self.pending.has_disk_reads(),
+            has_suspended: self.pending.has_suspended(),
+            forwarded,
+            is_paused: !self.may_read(),
+            is_from_member: self.is_peer_forwarding(),
         }
     }
 
+    /// Drains the connection if `decide` says that it ends.
     #[cold]
-    fn move_if_safe(&mut self) {
-        let is_sending = std::mem::take(&mut self.has_sent) || self.has_pending_work() || !self.may_read();
-        if (!is_sending || self.follows_go_away()) && !self.is_peer_forwarding() {
-            self.is_moving = true;
+    fn review(&mut self, decide: fn(&mut Ending, Work) -> bool) {
+        let work = self.work();
+        if decide(&mut self.ending, work) {
             self.peer.mailbox.drain();
         }
-    }
-
-    fn has_pending_work(&self) -> bool {
-        self.pending.has_pending_writes()
-            || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.has_pending_work())
     }
 
     fn is_peer_forwarding(&self) -> bool {
@@ -411,12 +402,9 @@ impl Session for BrokerSession {
 
         let is_send = is_send(RequestCode(frame.header.code));
         if is_send {
-            self.producer_version = frame.header.version;
-            self.has_sent = true;
+            self.ending.on_send(frame.header.version);
         } else if is_consumer_poll(&frame) {
-            self.has_polled = true;
-            // Other requests are served: older clients would not repeat them.
-            if self.is_stopping {
+            if !self.ending.admit_poll() {
                 return self.pending.reject(
                     &Caller::of(&frame),
                     &ResponseError::go_away(),
@@ -443,7 +431,7 @@ impl Session for BrokerSession {
     }
 
     fn on_read_end(&mut self, out: &mut Vec<u8>) {
-        self.was_used = true;
+        self.ending.on_read();
         self.throttle.read_at = None;
         self.commit(out);
         self.pending.save_consumer_acks(out);
@@ -453,10 +441,12 @@ impl Session for BrokerSession {
     }
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
-        match token {
-            END_IF_QUIET_TOKEN => self.end_if_quiet(),
-            MOVE_TOKEN => self.move_if_safe(),
-            _ => self.pending.on_token(token, out),
+        match Wake::of_token(token) {
+            Wake::Request(id) => self.pending.on_woken(id, out),
+            Wake::Disk => self.pending.on_disk_finished(out),
+            Wake::Recheck => self.pending.recheck_access(out),
+            Wake::EndIfQuiet => self.review(Ending::end_if_quiet),
+            Wake::Move => self.review(Ending::move_if_safe),
         }
     }
 
@@ -485,7 +475,7 @@ impl Session for BrokerSession {
     fn on_stop(&mut self, _out: &mut Vec<u8>) {
         self.throttle.paused_until = None;
         self.throttle.held_until = None;
-        self.is_stopping = true;
+        self.ending.on_stop();
         self.pending.begin_shutdown();
         if let Some(forwarder) = &self.forwarder {
             forwarder.end_polls();
@@ -493,14 +483,11 @@ impl Session for BrokerSession {
     }
 
     fn repeats_polls(&self) -> bool {
-        // An old producer that shares the connection is moved in a pause, so the close must not wait.
-        let moves_old_producer =
-            self.peer.mailbox.is_draining() && (1..FIRST_WITH_GO_AWAY).contains(&self.producer_version);
-        self.has_polled && !moves_old_producer
+        self.ending.awaits_polls()
     }
 
     fn follows_go_away(&self) -> bool {
-        self.producer_version >= FIRST_WITH_GO_AWAY
+        self.ending.follows_go_away()
     }
 
     fn may_read(&self) -> bool {
@@ -510,14 +497,7 @@ impl Session for BrokerSession {
     }
 
     fn has_pending_responses(&self) -> bool {
-        if self.pending.has_disk_reads() {
-            return true;
-        }
-        // Such a connection reads no more, so waiting for a long poll would stall the client's next requests.
-        if self.peer.mailbox.is_draining() && !self.repeats_polls() {
-            return self.has_pending_work();
-        }
-        self.pending.has_pending_writes() || self.is_forwarding()
+        !self.ending.may_close(self.work())
     }
 
     fn on_close(&mut self) {
@@ -527,7 +507,7 @@ impl Session for BrokerSession {
         self.broker.client_calls.closed(self.peer.id);
         self.broker.inquiries.closed(self.peer.id);
         self.pending.on_close();
-        if self.is_moving {
+        if self.ending.keeps_membership() {
             self.broker.moved.keep([(self.peer.id, Instant::now())]);
         } else {
             self.broker.clients.closed(self.peer.id, |group| self.broker.notifies_consumers(group));

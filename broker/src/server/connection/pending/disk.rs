@@ -102,7 +102,7 @@ impl PendingResponses {
     }
 
     /// Continues the request that the pool has finished first.
-    pub(super) fn on_disk_token(&mut self, out: &mut Vec<u8>) {
+    pub fn on_disk_finished(&mut self, out: &mut Vec<u8>) {
         let Some(job) = self.disk.as_mut().and_then(|disk| disk.take_finished()) else { return };
         Tenant::scope(job.waiter.tenant.clone(), || self.on_attempt(job.waiter, job.result, out));
 
