@@ -8,7 +8,7 @@ use clap::Args;
 use client::tls::Connector;
 use client::{ClientOptions, Credentials, Signer};
 
-use crate::{manifest_file, target};
+use crate::{manifest_file, place};
 
 /// How long a request is repeated while a quota rejects it, so that commands slow down instead of stopping halfway.
 const MAX_QUOTA_WAIT: Duration = Duration::from_secs(60);
@@ -145,7 +145,7 @@ impl Login {
             );
             match key.trim() {
                 "nameServer" | "namesrvAddr" => {
-                    let addresses = text.as_deref().map(target::addresses).transpose();
+                    let addresses = text.as_deref().map(place::addresses).transpose();
                     login.name_server = addresses
                         .map_err(|why| anyhow!("profile {}, line {number}: {why}", file.display()))?;
                 }

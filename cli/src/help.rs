@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
+use clap::Command;
 use clap::builder::StyledStr;
-use clap::{Command, CommandFactory};
 
 use crate::exit;
 
@@ -34,9 +34,8 @@ Examples:
   # The options and examples of one command
   gantry topic create --help";
 
-/// Returns the definition of the command line.
-pub fn definition() -> Command {
-    let command = crate::Arguments::command();
+/// Adds the top-level help to the definition of the command line.
+pub fn add_to(command: Command) -> Command {
     let template = template(&command);
     command.help_template(template).after_help(format!("{EXAMPLES}\n\n{}", exit::HELP))
 }
@@ -80,6 +79,7 @@ mod tests {
     use clap::error::ErrorKind;
 
     use super::*;
+    use crate::definition;
 
     /// Returns every visible command with its full name, such as `gantry topic create`.
     fn all() -> Vec<(String, Command)> {

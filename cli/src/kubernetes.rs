@@ -27,7 +27,7 @@ pub fn is_plugin() -> bool {
 #[derive(Debug, Args, Clone, PartialEq, Eq, Default)]
 pub struct KubeOptions {
     /// The Kubernetes namespace; by default that of the kubeconfig's context
-    #[arg(short, long, value_name = "NAMESPACE", value_parser = crate::target::place)]
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = crate::place::check)]
     pub namespace: Option<String>,
     /// The kubeconfig context; by default the current one
     #[arg(long, value_name = "NAME")]

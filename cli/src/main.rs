@@ -1,28 +1,30 @@
 //! The `gantry` command-line tool. `commands/` has one module per subcommand; the other modules are shared by them.
+//! A module imports only from those below it in this table.
 //!
 //! | File | Purpose |
 //! |---|---|
+//! | `commands/` | the subcommands |
+//! | `help.rs` | the top-level help, and tests of every command's help |
+//! | `owners.rs` | what custom resources manage |
+//! | `expected.rs` | the brokers that should exist, according to a cluster's status |
+//! | `managed_cluster.rs` | status and annotations of a cluster, in Kubernetes or under `gantry up` |
 //! | `target.rs` | selects what a command connects to: a name server, or a cluster in Kubernetes |
 //! | `credentials.rs` | credentials and TLS settings |
-//! | `managed_cluster.rs` | status and annotations of a cluster, in Kubernetes or under `gantry up` |
-//! | `expected.rs` | the brokers that should exist, according to that status |
-//! | `confirm.rs`, `owners.rs` | confirmation of destructive changes; what custom resources manage |
-//! | `attributes.rs` | the `--attribute` option |
-//! | `help.rs` | the top-level help, and tests of every command's help |
-//! | `name_server.rs` | waits for changes to reach the name servers |
 //! | `kubernetes.rs`, `kubernetes/` | the Kubernetes client, and port forwarding to members |
+//! | `name_server.rs` | waits for changes to reach the name servers |
 //! | `scan.rs` | reads all messages of a topic, ordered by store time |
 //! | `storage.rs` | the options of commands that read an archive from its storage |
-//! | `exit.rs` | exit statuses, and errors with their remedies |
+//! | `attributes.rs`, `place.rs`, `time.rs` | values of options: `--attribute`, name servers and namespaces, times |
 //! | `manifest_file.rs` | reads a manifest in any supported encoding |
-//! | `output.rs`, `table.rs` | text, table and JSON output |
-//! | `time.rs` | parses and formats times |
+//! | `confirm.rs` | confirmation of destructive changes |
+//! | `exit.rs` | exit statuses, and errors with their remedies |
+//! | `table.rs`, `output.rs` | table, text and JSON output |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{Args, FromArgMatches, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 mod attributes;
 mod commands;
@@ -37,6 +39,7 @@ mod manifest_file;
 mod name_server;
 mod output;
 mod owners;
+mod place;
 mod scan;
 mod storage;
 mod table;
@@ -134,12 +137,17 @@ fn main() -> ExitCode {
         Command::Rejoin(arguments) => block_on(commands::promote::rejoin(&arguments)),
         Command::Store(command) => commands::store::run(&command),
         Command::Bench(arguments) => commands::bench::run(&arguments),
-        Command::Completions(arguments) => commands::completions::run(&arguments, &mut help::definition()),
-        Command::Man(arguments) => commands::man::run(&arguments, help::definition()),
+        Command::Completions(arguments) => commands::completions::run(&arguments, &mut definition()),
+        Command::Man(arguments) => commands::man::run(&arguments, definition()),
         Command::Member(arguments) => commands::member::run(&arguments),
-        Command::Reference => commands::reference::run(),
+        Command::Reference => commands::reference::run(definition()),
     };
     exit::report(result.map(|()| 0))
+}
+
+/// Returns the definition of the command line.
+fn definition() -> clap::Command {
+    help::add_to(Arguments::command())
 }
 
 fn arguments() -> Result<Arguments, clap::Error> {
@@ -149,11 +157,8 @@ fn arguments() -> Result<Arguments, clap::Error> {
         let command = clap::Command::new("gantry").subcommand(member);
         return Arguments::from_arg_matches(&command.try_get_matches()?);
     }
-    let command = if kubernetes::is_plugin() {
-        help::definition().bin_name("kubectl gantry")
-    } else {
-        help::definition()
-    };
+    let command =
+        if kubernetes::is_plugin() { definition().bin_name("kubectl gantry") } else { definition() };
     Arguments::from_arg_matches(&without_empty_variables(command).try_get_matches()?)
 }
 

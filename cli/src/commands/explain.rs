@@ -18,7 +18,7 @@ use crate::kubernetes::{KubeOptions, Kubernetes, cluster_selector, parse_cluster
 use crate::managed_cluster::ManagedCluster;
 use crate::output::{self, Format};
 use crate::target::{self, Target};
-use crate::{expected, manifest_file};
+use crate::{expected, manifest_file, place};
 
 /// Explains why a cluster is not ready or a manifest is invalid, and how to fix it
 ///
@@ -50,7 +50,7 @@ const MAX_EVENTS: u32 = 2_000;
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Arguments { name, file, kube_options, .. } = arguments;
     // Cluster names have no dot and no slash.
-    let positional_file = name.as_ref().filter(|name| !target::is_dns_label(name)).map(PathBuf::from);
+    let positional_file = name.as_ref().filter(|name| !place::is_dns_label(name)).map(PathBuf::from);
     let file = file.clone().or(positional_file);
     if let Some(address) = kube_options.name_server().filter(|_| file.is_none()) {
         ensure_managed(address).await?;
@@ -91,7 +91,7 @@ fn text(mut explanation: Explanation) -> String {
 async fn explain_default() -> anyhow::Result<Explanation> {
     let kube_options = KubeOptions::default();
     if let Target::NameServer { address, .. } = target::resolve(&target::Arguments::default(), None)? {
-        let is_configured = address != target::DEFAULT_ADDRESS;
+        let is_configured = address != place::DEFAULT_ADDRESS;
         let local = async {
             ensure_managed(&address).await?;
             ManagedCluster::connect(Target::NameServer { address, cluster: None }).await

@@ -2,17 +2,22 @@
 //!
 //! A stage is a loop: observe both clusters, decide, act. All its state is in the two clusters, so it can be killed and repeated.
 //!
+//! A file imports only from its own row and those below it.
+//!
 //! | File | Purpose |
 //! |---|---|
-//! | `snapshot.rs`, `observe.rs`, `consumers.rs` | the observed state of both clusters, and the queries that collect it |
-//! | `step.rs`, `runner.rs` | the steps that a stage can return, and the loop that executes them |
-//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `moves.rs`, `finish.rs`, `status.rs` | the decisions of the stages, without I/O; `cases.rs` has their tests |
-//! | `ordered.rs`, `held.rs`, `queues.rs` | which topics count as ordered, how they are reported, and where their queues go |
-//! | `discovery.rs`, `acl.rs` | whether consumers reach the other cluster, and whether it admits the same users |
-//! | `early_sends.rs` | whether producers were paused while a topic moved |
-//! | `record.rs` | what a stage stores for later ones |
+//! | `runner.rs` | the loop that executes a stage's steps |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
+//! | `observe.rs`, `consumers.rs` | the queries that collect a snapshot |
 //! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
+//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `moves.rs`, `finish.rs`, `status.rs` | the decisions of the stages, without I/O; `cases.rs` has their tests |
+//! | `early_sends.rs` | whether producers were paused while a topic moved |
+//! | `preconditions.rs`, `remember.rs` | what stages check first, and what they store for later ones |
+//! | `held.rs`, `ordered.rs`, `unsupported.rs` | which topics stay on one side: the ordered ones, and those that cannot be copied |
+//! | `queues.rs` | where the queues of an ordered topic go |
+//! | `discovery.rs`, `proxies.rs`, `acl.rs` | whether consumers reach the other cluster, and whether it admits the same users |
+//! | `step.rs` | the steps that a stage can return |
+//! | `snapshot.rs`, `record.rs` | the observed state of both clusters, and the stored part of it |
 
 mod acl;
 #[cfg(test)]
@@ -30,14 +35,17 @@ mod join;
 mod moves;
 mod observe;
 mod ordered;
+mod preconditions;
 mod proxies;
 mod queues;
 mod record;
+mod remember;
 mod reopen;
 mod runner;
 mod snapshot;
 mod status;
 mod step;
+mod unsupported;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -46,7 +54,7 @@ use clap::{Args, Subcommand};
 use client::Connections;
 
 use crate::credentials::Login;
-use crate::{target, time};
+use crate::{place, target, time};
 use declare::Manifest;
 use early_sends::EarlySends;
 use observe::{Observer, OldCluster};
@@ -62,7 +70,7 @@ pub struct Arguments {
     #[command(subcommand)]
     stage: Stage,
     /// All name servers of the old cluster, separated by semicolons; by default those of --from-profile
-    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = target::addresses)]
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = place::addresses)]
     from: Option<String>,
     /// The old cluster's name, if its name servers serve several
     #[arg(long, value_name = "NAME", global = true)]

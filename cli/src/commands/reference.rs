@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use clap::{Arg, Command};
 
-use crate::help::{self, SECTIONS, examples, visible};
+use crate::help::{SECTIONS, examples, visible};
 use crate::{credentials, output, target};
 
 /// The headings of the options that many commands share. The page lists these options once.
@@ -19,12 +19,11 @@ This page lists every command and option of `gantry`. `gantry COMMAND --help` pr
 ";
 
 /// Writes the page to standard output.
-pub fn run() -> anyhow::Result<()> {
-    Ok(output::raw(page().as_bytes())?)
+pub fn run(root: Command) -> anyhow::Result<()> {
+    Ok(output::raw(page(root).as_bytes())?)
 }
 
-fn page() -> String {
-    let mut root = help::definition();
+fn page(mut root: Command) -> String {
     root.build();
     let find = |name: &&str| root.find_subcommand(name);
     let mut out = format!("{INTRODUCTION}\n| Task | Commands |\n|---|---|\n");
@@ -148,7 +147,10 @@ mod tests {
     #[test]
     fn committed_page_is_current() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.md");
-        assert!(std::fs::read_to_string(file).unwrap() == page(), "{file} is stale; run make generate");
+        assert!(
+            std::fs::read_to_string(file).unwrap() == page(crate::definition()),
+            "{file} is stale; run make generate"
+        );
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::snapshot::{
     Consumer, EXTERNAL, Group, NameServer, PERMISSION, Registration, Side, Snapshot, StageOptions,
 };
 use super::step::{Action, Change, Step, Stopwatch};
-use super::{check, copy, drain, finish, join, moves, record, status};
+use super::{check, copy, drain, finish, join, moves, remember, status};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -150,7 +150,7 @@ impl Fixture {
     }
 
     fn store(&mut self) {
-        if let Some(Step::Remember(changes)) = record::update(&self.snapshot, &self.options) {
+        if let Some(Step::Remember(changes)) = remember::update(&self.snapshot, &self.options) {
             self.snapshot.record.0.extend(changes.0);
         }
     }

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::held::Held;
+use super::preconditions::{self, NAME_SERVERS};
 use super::snapshot::{EXTERNAL, Group, Registration, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
-use super::{acl, drain, finish, moves, ordered, proxies, record, status};
+use super::unsupported::{self, Unsupported};
+use super::{acl, drain, finish, ordered, proxies, queues, status};
 
 /// How a setting of the new cluster must relate to the old one's.
 #[derive(Clone, Copy)]
@@ -16,22 +18,8 @@ enum Rule {
     Keeps(&'static str),
 }
 
-/// A feature of topics that a migration does not carry over.
-#[derive(Clone, Copy)]
-struct Feature {
-    name: &'static str,
-    remedy: &'static str,
-}
-
-/// Why a topic cannot be copied.
-pub struct Unsupported {
-    pub what: String,
-    remedy: &'static str,
-}
-
 const REMOTING_PORT_REMEDY: &str = "deploy spec.proxy. After finish, point these clients at its port 8080, which serves Java clients \
     from 4.9.5 on, except 5.0.0. To expose that port, set proxy.remoting.service.type";
-const NAME_SERVERS: &str = "namesrvAddr";
 const CONFIG: &str = "spec.brokers.config";
 /// Broker settings to compare, each with its rule and the manifest field that sets it.
 const SETTINGS: [(&str, Rule, &str); 11] = [
@@ -54,34 +42,6 @@ const UNCOUNTED: [(&str, &str); 4] = [
     ("timerRocksDBEnable", "timer messages that are not due"),
     ("transRocksDBEnable", "open transactions"),
 ];
-/// Attributes of topics, each with the only value that Gantry supports and the feature that other values select.
-const ATTRIBUTES: [(&str, &str, Feature); 3] = [
-    (
-        "queue.type",
-        "SimpleCQ",
-        Feature { name: "a batch consume queue", remedy: "send the batches to an ordinary topic" },
-    ),
-    (
-        "cleanup.policy",
-        "DELETE",
-        Feature {
-            name: "compaction",
-            remedy: "use an ordinary topic whose retention is long enough, as RocketMQ Connect and Streams can",
-        },
-    ),
-    (
-        "reserve.time",
-        "-1",
-        Feature {
-            name: "retention per topic",
-            remedy: "create it on the new cluster with gantry topic create --retention, which needs an archive",
-        },
-    ),
-];
-const STATIC_TOPIC: Feature = Feature {
-    name: "a static topic",
-    remedy: "use an ordinary topic, on which RocketMQ Streams 1.1.1 also runs, or an ordered one, which keeps its queues",
-};
 /// Broker settings that enable a feature that Gantry lacks and that applications may depend on.
 const UNSUPPORTED: [(&str, &str); 2] =
     [MULTI_DISPATCH, ("messageStorePlugIn", "store plugins such as tiered storage; use an archive")];
@@ -113,20 +73,6 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     Step::Done(format!("{report}{verdict}\nNext: gantry migrate copy"))
 }
 
-/// Describes a broker group or an old name server that the command does not see. Its checks would pass without them.
-pub fn describe_incomplete_view(snapshot: &Snapshot, options: &StageOptions) -> Option<String> {
-    let is_given = |address: &str| snapshot.name_servers.iter().any(|server| server.address == address);
-    let mut joined = snapshot.new.iter().flat_map(|group| group.setting(EXTERNAL).split(';')).map(str::trim);
-    let omitted = joined.find(|address| !address.is_empty() && !is_given(address));
-
-    let omitted = omitted.filter(|_| !options.accepted.contains(NAME_SERVERS)).map(|address| {
-        format!(
-            "the new brokers also register with {address}; give it in --from (or --accept {NAME_SERVERS})"
-        )
-    });
-    omitted.or_else(|| record::describe_missing_group(snapshot, options))
-}
-
 /// Returns a line for each problem that has not been accepted.
 pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
     let mut found: BTreeMap<&str, String> = BTreeMap::new();
@@ -150,11 +96,11 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
         }
     }
     for (topic, _) in ordered::topics(snapshot, options).into_iter().filter(|(_, reason)| reason.is_certain) {
-        let obstacle = moves::describe_foreign_queues(snapshot, topic)
-            .or_else(|| moves::describe_unused_queues(snapshot, Side::Old, topic));
+        let obstacle = queues::describe_foreign_queues(snapshot, topic)
+            .or_else(|| queues::describe_unused_queues(snapshot, Side::Old, topic));
         found.extend(obstacle.map(|text| (topic, text)));
     }
-    for (topic, Unsupported { what, remedy }) in unsupported_topics(snapshot) {
+    for (topic, Unsupported { what, remedy }) in unsupported::topics(snapshot) {
         found.insert(topic, format!("topic {topic} has {what}, so it stays behind; {remedy}"));
     }
     if has_lite_topics(snapshot) {
@@ -167,28 +113,6 @@ pub fn problems(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
         .chain(acceptable)
         .map(|text| format!("problem: {text}"))
         .collect()
-}
-
-/// Returns the old topics that cannot be copied, each with its unsupported feature.
-pub fn unsupported_topics(snapshot: &Snapshot) -> BTreeMap<&str, Unsupported> {
-    let unsupported =
-        |setting: &str, Feature { name, remedy }| Unsupported { what: format!("{setting} ({name})"), remedy };
-
-    let mut found = BTreeMap::new();
-    for group in &snapshot.old {
-        for topic in &group.static_topics {
-            found.insert(topic.as_str(), unsupported("logical queues", STATIC_TOPIC));
-        }
-        for (name, topic) in &group.topics {
-            for (key, supported, feature) in ATTRIBUTES {
-                let other = topic.attributes.get(key).filter(|value| *value != supported);
-                found.extend(
-                    other.map(|value| (name.as_str(), unsupported(&format!("{key}={value}"), feature))),
-                );
-            }
-        }
-    }
-    found
 }
 
 /// Apache's lite topics need [`MULTI_DISPATCH`], so with them that setting is no evidence of an unsupported use.
@@ -230,7 +154,7 @@ fn conflicts(snapshot: &Snapshot, options: &StageOptions) -> Vec<String> {
             ));
         }
     }
-    found.extend(record::describe_missing_group(snapshot, options));
+    found.extend(preconditions::describe_missing_group(snapshot, options));
     found.extend(ordered::describe_unknown_name(snapshot, options));
 
     // After the join, the topics are in use on both sides, and only `drain --ordered` can separate them.

@@ -8,9 +8,9 @@ use protocol::names::RETRY_PREFIX;
 use queue_list::declared::{self, ORDERED, is_gantry_attribute};
 
 use super::held::Held;
-use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions};
+use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions, topics_of};
 use super::step::{Action, Change, Step, abbreviate_list};
-use super::{acl, check, discovery, ordered, record};
+use super::{acl, discovery, ordered, preconditions, remember, unsupported};
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     record_and_copy(snapshot, options).unwrap_or_else(|| {
@@ -28,9 +28,9 @@ pub fn record_and_copy(snapshot: &Snapshot, options: &StageOptions) -> Option<St
     // An export need not have all topics.
     let unknown_name = ordered::describe_unknown_name(snapshot, options).filter(|_| !snapshot.is_exported());
     unknown_name
-        .or_else(|| record::describe_missing_group(snapshot, options))
+        .or_else(|| preconditions::describe_missing_group(snapshot, options))
         .map(Step::Fail)
-        .or_else(|| record::update(snapshot, options))
+        .or_else(|| remember::update(snapshot, options))
         .or_else(|| copy_missing(snapshot, options, Side::Old))
 }
 
@@ -38,7 +38,7 @@ pub fn record_and_copy(snapshot: &Snapshot, options: &StageOptions) -> Option<St
 pub fn copy_missing(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Option<Step> {
     let to = from.other();
     let ordered = ordered::topics(snapshot, options);
-    let unsupported = check::unsupported_topics(snapshot);
+    let unsupported = unsupported::topics(snapshot);
     let mut topics = topics_of(snapshot.side(from));
     topics.retain(|name, _| !ordered.contains_key(name) && !unsupported.contains_key(name));
     // Only Gantry's brokers serve MQTT.
@@ -48,20 +48,6 @@ pub fn copy_missing(snapshot: &Snapshot, options: &StageOptions, from: Side) -> 
     on_all(snapshot, to, &|target| definitions(snapshot, from, &topics, target))
         .or_else(|| on_all(snapshot, to, &|target| positions(snapshot, from, target, &|_| true)))
         .or_else(|| open(snapshot, options, to, &topics))
-}
-
-/// Returns the topics that would have no writable queue if `from` became read-only.
-pub fn stranded(snapshot: &Snapshot, from: Side) -> Vec<&str> {
-    let only_there =
-        |topic: &&str| snapshot.accepts_writes(from, topic) && !snapshot.accepts_writes(from.other(), topic);
-    topics_of(snapshot.side(from)).into_keys().filter(only_there).collect()
-}
-
-/// Returns the topics of these groups; where they differ, a writable one with the most queues.
-pub fn topics_of(groups: &[Group]) -> BTreeMap<&str, &TopicConfig> {
-    let mut all: Vec<&TopicConfig> = groups.iter().flat_map(|group| group.topics.values()).collect();
-    all.sort_by_key(|topic| (perm::is_writeable(topic.perm), topic.write_queue_nums));
-    all.into_iter().map(|topic| (topic.topic_name.as_str(), topic)).collect()
 }
 
 /// Returns the step that makes these changes on each broker group of a side, if there are any.

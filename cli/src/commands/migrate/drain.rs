@@ -8,11 +8,11 @@ use protocol::bodies::topic_config::perm;
 use super::held::Held;
 use super::snapshot::{Consumer, Group, Side, Snapshot, StageOptions, is_writable};
 use super::step::{Action, Change, Condition, Step};
-use super::{check, copy, discovery, join, record};
+use super::{copy, discovery, preconditions, remember};
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     refuse(snapshot, options)
-        .or_else(|| record::update(snapshot, options))
+        .or_else(|| remember::update(snapshot, options))
         .unwrap_or_else(|| decide_without_record(snapshot, options))
 }
 
@@ -108,8 +108,8 @@ pub fn describe_broadcast(
 }
 
 fn refuse(snapshot: &Snapshot, options: &StageOptions) -> Option<Step> {
-    let incomplete = check::describe_incomplete_view(snapshot, options);
-    incomplete.map(Step::Fail).or_else(|| join::require_writable(snapshot, Side::New))
+    let incomplete = preconditions::describe_incomplete_view(snapshot, options);
+    incomplete.map(Step::Fail).or_else(|| preconditions::require_writable(snapshot, Side::New))
 }
 
 /// Returns the actions that make the old brokers read-only. Includes slaves, because one may be promoted.

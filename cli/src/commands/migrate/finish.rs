@@ -6,7 +6,7 @@ use members::backlog::Unread;
 
 use super::snapshot::{Group, Side, Snapshot, StageOptions};
 use super::step::{Step, abbreviate_list};
-use super::{copy, discovery, drain, record};
+use super::{discovery, drain, held, remember};
 use crate::output;
 
 const LAST_STEPS: &str = "Then:
@@ -48,7 +48,7 @@ pub fn left_behind(snapshot: &Snapshot, options: &StageOptions, side: Side) -> V
         }
     }
 
-    for topic in copy::stranded(snapshot, side) {
+    for topic in held::stranded(snapshot, side) {
         lines.push(format!("topic {topic} itself: no other broker accepts its messages"));
     }
 
@@ -103,7 +103,7 @@ fn report(snapshot: &Snapshot, options: &StageOptions) -> String {
     }
 
     let abandoned =
-        record::missing_groups(snapshot).into_iter().map(|name| format!("{name} is not registered"));
+        remember::missing_groups(snapshot).into_iter().map(|name| format!("{name} is not registered"));
     let warnings = abandoned
         .chain(discovery::any_missing_consumer(snapshot, options, Side::New))
         .chain(describe_untracked_groups(snapshot));

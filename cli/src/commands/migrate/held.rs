@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::ordered::{self, Reason};
-use super::snapshot::{Side, Snapshot, StageOptions};
-use super::{check, copy, queues};
+use super::snapshot::{Side, Snapshot, StageOptions, topics_of};
+use super::{queues, unsupported};
 use crate::output;
 
 /// The topics that must move before a side may become read-only.
@@ -19,7 +19,7 @@ pub struct Held<'a> {
 impl<'a> Held<'a> {
     pub fn find(snapshot: &'a Snapshot, options: &StageOptions, from: Side) -> Held<'a> {
         let mut reasons = ordered::topics(snapshot, options);
-        let unsupported = check::unsupported_topics(snapshot);
+        let unsupported = unsupported::topics(snapshot);
         let mut held = Held { from, ordered: BTreeMap::new(), others: BTreeMap::new() };
 
         // Closing one side would move the keys of these.
@@ -33,7 +33,7 @@ impl<'a> Held<'a> {
             }
         }
 
-        for topic in copy::stranded(snapshot, from) {
+        for topic in stranded(snapshot, from) {
             let feature = unsupported.get(topic);
             let reason = reasons.remove(topic).filter(|_| feature.is_none());
             // A user who abandons the messages of an undecided topic may still need the topic.
@@ -108,6 +108,13 @@ impl<'a> Held<'a> {
     fn move_command(&self) -> &'static str {
         if self.from == Side::Old { "drain --ordered" } else { "drain --undo --ordered" }
     }
+}
+
+/// Returns the topics that would have no writable queue if `from` became read-only.
+pub fn stranded(snapshot: &Snapshot, from: Side) -> Vec<&str> {
+    let only_there =
+        |topic: &&str| snapshot.accepts_writes(from, topic) && !snapshot.accepts_writes(from.other(), topic);
+    topics_of(snapshot.side(from)).into_keys().filter(only_there).collect()
 }
 
 /// Returns whether a move has closed the topic on one side, and has not opened all its queues on the other.

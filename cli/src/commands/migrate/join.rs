@@ -3,9 +3,9 @@
 use protocol::bodies::topic_config::perm;
 
 use super::held::Held;
-use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions, is_writable};
+use super::snapshot::{Group, Registration, Side, Snapshot, StageOptions};
 use super::step::Step;
-use super::{check, copy, discovery, drain, finish, record};
+use super::{check, copy, discovery, drain, finish, preconditions, remember};
 use crate::output;
 
 pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
@@ -41,10 +41,10 @@ pub fn decide_undo(snapshot: &Snapshot, options: &StageOptions) -> Step {
         return left(snapshot, options);
     }
 
-    let obstacle = check::describe_incomplete_view(snapshot, options)
+    let obstacle = preconditions::describe_incomplete_view(snapshot, options)
         .map(Step::Fail)
-        .or_else(|| require_writable(snapshot, Side::Old))
-        .or_else(|| record::update(snapshot, options))
+        .or_else(|| preconditions::require_writable(snapshot, Side::Old))
+        .or_else(|| remember::update(snapshot, options))
         .or_else(|| drain::prepare(snapshot, options, Side::New));
     obstacle.unwrap_or_else(|| match highest {
         Registration::ReadWrite => Step::SetRegistration(Registration::ReadOnly),
@@ -55,18 +55,6 @@ pub fn decide_undo(snapshot: &Snapshot, options: &StageOptions) -> Step {
             Step::SetRegistration(Registration::Unregistered),
         ),
     })
-}
-
-/// Returns a step that fails the stage if the side is not writable.
-pub fn require_writable(snapshot: &Snapshot, side: Side) -> Option<Step> {
-    let (accepts_writes, remedy) = match side {
-        Side::Old => (
-            snapshot.old.iter().flat_map(|group| group.members.values()).all(is_writable),
-            "first run gantry migrate drain --undo, without --ordered",
-        ),
-        Side::New => (snapshot.registration().0 == Registration::ReadWrite, "run gantry migrate join first"),
-    };
-    (!accepts_writes).then(|| Step::Fail(format!("the {} brokers are read-only; {remedy}", side.as_str())))
 }
 
 fn joined(snapshot: &Snapshot, options: &StageOptions) -> Step {

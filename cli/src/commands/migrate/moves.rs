@@ -13,9 +13,9 @@ use protocol::names::HALF_TOPIC;
 use queue_list::declared::{self, ORDERED};
 use queue_list::{Layout, LayoutState, Phase};
 
-use super::snapshot::{Group, Side, Snapshot, StageOptions};
+use super::snapshot::{Group, Side, Snapshot, StageOptions, topics_of};
 use super::step::{Action, Change, Condition, Step, abbreviate_list};
-use super::{acl, check, copy, discovery, drain, join, ordered, queues, record};
+use super::{acl, copy, discovery, drain, ordered, preconditions, queues, remember};
 
 /// Producers count as paused after this long without a message. Late messages are still drained afterwards.
 const PAUSED_AFTER: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions, from: Side) -> Step {
     let moving = Move { snapshot, options, from, to: from.other() };
     moving
         .refuse()
-        .or_else(|| record::update(snapshot, options))
+        .or_else(|| remember::update(snapshot, options))
         .or_else(|| moving.prepare())
         .or_else(|| moving.close())
         .or_else(|| moving.open())
@@ -45,8 +45,8 @@ impl<'a> Move<'a> {
     fn refuse(&self) -> Option<Step> {
         let Move { snapshot, options, to, .. } = *self;
         let obstacle = options.ordered.iter().find_map(|topic| self.describe_obstacle(topic));
-        let failure = obstacle.or_else(|| check::describe_incomplete_view(snapshot, options));
-        failure.map(Step::Fail).or_else(|| join::require_writable(snapshot, to))
+        let failure = obstacle.or_else(|| preconditions::describe_incomplete_view(snapshot, options));
+        failure.map(Step::Fail).or_else(|| preconditions::require_writable(snapshot, to))
     }
 
     fn describe_obstacle(&self, topic: &str) -> Option<String> {
@@ -68,8 +68,9 @@ impl<'a> Move<'a> {
         }
 
         // Once the target has its queues, read-only ones are those that an interrupted move has closed.
-        describe_foreign_queues(snapshot, topic)
-            .or_else(|| describe_unused_queues(snapshot, from, topic).filter(|_| !self.is_prepared(topic)))
+        queues::describe_foreign_queues(snapshot, topic).or_else(|| {
+            queues::describe_unused_queues(snapshot, from, topic).filter(|_| !self.is_prepared(topic))
+        })
     }
 
     /// Returns the next step that gives the target its queues, read-only, and the consumer groups that read them.
@@ -240,7 +241,7 @@ impl<'a> Move<'a> {
         } else {
             queues::placed(&queues::listed(snapshot.side(from), topic), targets.len())
         };
-        let template = copy::portable(copy::topics_of(snapshot.side(from))[topic]);
+        let template = copy::portable(topics_of(snapshot.side(from))[topic]);
 
         let mut actions = Vec::new();
         for (group, count) in targets.iter().zip(counts) {
@@ -340,34 +341,6 @@ impl<'a> Move<'a> {
     fn has_queues(&self, side: Side, topic: &str) -> bool {
         self.copies(side, topic).any(|(_, copy)| copy.write_queue_nums > 0)
     }
-}
-
-/// Describes write queues that producers do not use, beside some that they use. After a move, nothing would tell them apart.
-pub fn describe_unused_queues(snapshot: &Snapshot, side: Side, topic: &str) -> Option<String> {
-    let groups = snapshot.side(side);
-    let listed = queues::listed(groups, topic);
-    let in_use = queues::in_use(groups, topic);
-    let unused = (0..groups.len()).find(|index| listed[*index] != in_use[*index])?;
-    (queues::total(&in_use) > 0).then(|| {
-        format!(
-            "topic {topic} cannot keep its number of queues, because only some are writable; set its write queues on {} to 0 \
-             with mqadmin updateTopic",
-            groups[unused].name
-        )
-    })
-}
-
-/// Describes write queues of a topic on a third cluster that shares the old name servers.
-pub fn describe_foreign_queues(snapshot: &Snapshot, topic: &str) -> Option<String> {
-    let routes = snapshot.name_servers.iter().filter_map(|server| server.routes.get(topic));
-    let mut writable = routes
-        .flat_map(|route| &route.queue_datas)
-        .filter(|queues| perm::is_writeable(queues.perm) && queues.write_queue_nums > 0);
-    let name =
-        &writable.find(|queues| !snapshot.all().any(|group| group.name == queues.broker_name))?.broker_name;
-    Some(format!(
-        "topic {topic} cannot keep its order, because it is also writable on {name} of another cluster; remove its write queues there"
-    ))
 }
 
 fn set_list(copy: &TopicConfig, state: Option<LayoutState>) -> Change {

@@ -21,7 +21,7 @@ use protocol::names::{HALF_TOPIC, RETRY_PREFIX, TRACE_TOPIC};
 
 use super::consumers::Consumers;
 use super::record::Record;
-use super::snapshot::{EXTERNAL, Group, NameServer, Side, Snapshot, StageOptions};
+use super::snapshot::{EXTERNAL, Group, NameServer, ProxyClients, Side, Snapshot, StageOptions};
 use super::step::abbreviate_list;
 use super::{acl, proxies};
 
@@ -43,7 +43,7 @@ pub struct Observer {
     pub exported: Option<Group>,
     /// Whether the next poll reads the heartbeats of Apache's proxies. There can be many, so they are read only once.
     pub inspects_proxies: bool,
-    proxy_clients: proxies::ProxyClients,
+    proxy_clients: ProxyClients,
     /// Broker groups seen in earlier polls. Name servers drop a group that dies, but its messages must still be
     /// accounted for.
     seen: BTreeSet<String>,
@@ -79,7 +79,7 @@ impl Observer {
             new,
             exported: None,
             inspects_proxies: false,
-            proxy_clients: proxies::ProxyClients::default(),
+            proxy_clients: ProxyClients::default(),
             seen: BTreeSet::new(),
             consumers: Consumers::default(),
         }

@@ -7,9 +7,9 @@ use protocol::names::{REPLY_SUFFIX, RETRY_PREFIX};
 use queue_list::declared::needs_list;
 
 use super::proxies::HEARTBEAT_TOPIC;
+use super::queues;
 use super::record::Order;
-use super::snapshot::{Side, Snapshot, StageOptions};
-use super::{copy, queues};
+use super::snapshot::{Side, Snapshot, StageOptions, topics_of};
 
 /// Why a topic counts as ordered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +76,7 @@ impl<'a> Survey<'a> {
             members.entry(&consumer.group).or_default().push(index);
         }
 
-        let mut mqtt_topics = copy::topics_of(&snapshot.new);
+        let mut mqtt_topics = topics_of(&snapshot.new);
         mqtt_topics.retain(|_, topic| members::is_mqtt_topic(topic));
         Survey {
             snapshot,

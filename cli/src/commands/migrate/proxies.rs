@@ -10,7 +10,7 @@ use client::{Client, Connections, RequestError, survey};
 use protocol::requests::PullMessage;
 use serde_json::Value;
 
-use super::snapshot::Group;
+use super::snapshot::{Group, ProxyClients};
 
 /// The default of the proxy's `heartbeatSyncerTopicName`.
 pub const HEARTBEAT_TOPIC: &str = "DefaultHeartBeatSyncerTopic";
@@ -19,15 +19,6 @@ const MAX_AGE_MS: i64 = 120_000;
 /// Maximum number of heartbeats read from one queue.
 const MAX_HEARTBEATS: i64 = 100_000;
 const BATCH: i32 = 256;
-
-/// What the heartbeats show about the clients of Apache's proxies.
-#[derive(Clone, Debug, Default)]
-pub struct ProxyClients {
-    /// The consumer groups that use the remoting port.
-    pub remoting_groups: BTreeSet<String>,
-    /// A description of each failure to read heartbeats. A migration does not need that permission, so it continues.
-    pub failures: Vec<String>,
-}
 
 pub async fn inspect(connections: &Connections, groups: &[Group]) -> ProxyClients {
     let mut clients = ProxyClients::default();

@@ -4,7 +4,7 @@
 use client::topic_settings::list_state;
 use protocol::bodies::topic_config::perm;
 
-use super::snapshot::Group;
+use super::snapshot::{Group, Side, Snapshot};
 
 /// A number of write queues for each broker group of one side, in the order of their names.
 pub type Counts = Vec<u32>;
@@ -58,6 +58,34 @@ pub fn placed(source: &Counts, groups: usize) -> Counts {
 pub fn is_equivalent(source: &Counts, target: &Counts) -> bool {
     let used = |counts: &Counts| counts.iter().filter(|queues| **queues > 0).count();
     total(source) == total(target) && used(target) <= used(source)
+}
+
+/// Describes write queues that producers do not use, beside some that they use. After a move, nothing would tell them apart.
+pub fn describe_unused_queues(snapshot: &Snapshot, side: Side, topic: &str) -> Option<String> {
+    let groups = snapshot.side(side);
+    let listed = listed(groups, topic);
+    let in_use = in_use(groups, topic);
+    let unused = (0..groups.len()).find(|index| listed[*index] != in_use[*index])?;
+    (total(&in_use) > 0).then(|| {
+        format!(
+            "topic {topic} cannot keep its number of queues, because only some are writable; set its write queues on {} to 0 \
+             with mqadmin updateTopic",
+            groups[unused].name
+        )
+    })
+}
+
+/// Describes write queues of a topic on a third cluster that shares the old name servers.
+pub fn describe_foreign_queues(snapshot: &Snapshot, topic: &str) -> Option<String> {
+    let routes = snapshot.name_servers.iter().filter_map(|server| server.routes.get(topic));
+    let mut writable = routes
+        .flat_map(|route| &route.queue_datas)
+        .filter(|queues| perm::is_writeable(queues.perm) && queues.write_queue_nums > 0);
+    let name =
+        &writable.find(|queues| !snapshot.all().any(|group| group.name == queues.broker_name))?.broker_name;
+    Some(format!(
+        "topic {topic} cannot keep its order, because it is also writable on {name} of another cluster; remove its write queues there"
+    ))
 }
 
 #[cfg(test)]

@@ -15,10 +15,6 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 
-use super::ordered;
-use super::snapshot::{Group, Side, Snapshot, StageOptions};
-use super::step::Step;
-
 const NAMESPACE: &str = "GANTRY_MIGRATION";
 
 const TOPIC: &str = "topic/";
@@ -83,74 +79,29 @@ impl Record {
         self.0.get(&format!("{CONSUMER_GROUP}{group}")).is_some_and(|value| value == CONCURRENT)
     }
 
+    /// Returns the name of each broker group with its cluster, which for an abandoned one is neither of the two.
+    pub fn broker_groups(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter_map(|(key, cluster)| Some((key.strip_prefix(BROKER_GROUP)?, cluster.as_str())))
+    }
+
+    pub fn set_order(&mut self, topic: &str, order: Order) {
+        self.set(TOPIC, topic, order.as_str());
+    }
+
+    pub fn set_concurrent(&mut self, consumer_group: &str) {
+        self.set(CONSUMER_GROUP, consumer_group, CONCURRENT);
+    }
+
+    pub fn set_cluster(&mut self, broker_group: &str, cluster: &str) {
+        self.set(BROKER_GROUP, broker_group, cluster);
+    }
+
+    pub fn set_abandoned(&mut self, broker_group: &str) {
+        self.set(BROKER_GROUP, broker_group, ABANDONED);
+    }
+
     fn set(&mut self, kind: &str, name: &str, value: &str) {
         self.0.insert(format!("{kind}{name}"), value.to_owned());
-    }
-}
-
-/// Returns the step that stores what the record lacks.
-pub fn update(snapshot: &Snapshot, options: &StageOptions) -> Option<Step> {
-    let mut changes = Record::default();
-
-    let without_assumption = StageOptions { assumes_unordered: false, ..options.clone() };
-    for (topic, reason) in ordered::topics(snapshot, &without_assumption) {
-        if reason.is_certain {
-            changes.set(TOPIC, topic, Order::Ordered.as_str());
-        } else if options.assumes_unordered {
-            changes.set(TOPIC, topic, Order::AssumedUnordered.as_str());
-        }
-    }
-    for topic in &options.unordered {
-        if snapshot.has_topic(topic) && !changes.0.contains_key(&format!("{TOPIC}{topic}")) {
-            changes.set(TOPIC, topic, Order::Unordered.as_str());
-        }
-    }
-
-    // A move must not spend its pause on consumers that come and go.
-    if options.moves_from.is_none() {
-        for consumer in snapshot.consumers.iter().filter(|consumer| consumer.is_orderly() == Some(false)) {
-            changes.set(CONSUMER_GROUP, &consumer.group, CONCURRENT);
-        }
-    }
-
-    for name in missing_groups(snapshot).into_iter().filter(|name| options.abandoned.contains(*name)) {
-        changes.set(BROKER_GROUP, name, ABANDONED);
-    }
-    for side in [Side::Old, Side::New].into_iter().filter(|_| !snapshot.is_exported()) {
-        for group in snapshot.side(side) {
-            changes.set(BROKER_GROUP, &group.name, &cluster_of(side, group));
-        }
-    }
-
-    changes.0.retain(|key, value| snapshot.record.0.get(key) != Some(value));
-    (!changes.0.is_empty()).then_some(Step::Remember(changes))
-}
-
-/// Returns the broker groups that an earlier stage has seen, and that are not registered now. Name servers drop a group
-/// that is down, with no trace of its messages.
-pub fn missing_groups(snapshot: &Snapshot) -> Vec<&str> {
-    let is_involved = |cluster: &str| {
-        let is_of = |side| snapshot.side(side).iter().any(|group| cluster_of(side, group) == cluster);
-        is_of(Side::Old) || is_of(Side::New)
-    };
-
-    let entries = snapshot.record.0.iter().filter(|(_, cluster)| is_involved(cluster));
-    let names = entries.filter_map(|(key, _)| key.strip_prefix(BROKER_GROUP));
-    names.filter(|name| !snapshot.all().any(|group| group.name == *name)).collect()
-}
-
-/// Describes a missing broker group that is not abandoned.
-pub fn describe_missing_group(snapshot: &Snapshot, options: &StageOptions) -> Option<String> {
-    let name = missing_groups(snapshot).into_iter().find(|name| !options.abandoned.contains(*name))?;
-    Some(format!(
-        "broker group {name} is not registered, and may hold unread messages; start it, or pass --abandon {name} if it is gone for good"
-    ))
-}
-
-fn cluster_of(side: Side, group: &Group) -> String {
-    match side {
-        Side::Old => format!("old/{}", group.setting("brokerClusterName")),
-        Side::New => "new".to_owned(),
     }
 }
 
@@ -169,12 +120,12 @@ mod tests {
         let mut written = Record::default();
         for (topic, order) in orders {
             assert_eq!(record.order(topic), Some(order), "{topic}");
-            written.set(TOPIC, topic, order.as_str());
+            written.set_order(topic, order);
         }
         assert!(record.is_concurrent("billing"));
 
-        written.set(CONSUMER_GROUP, "billing", CONCURRENT);
-        written.set(BROKER_GROUP, "lost", ABANDONED);
+        written.set_concurrent("billing");
+        written.set_abandoned("lost");
         assert_eq!(record, written);
     }
 }

@@ -72,7 +72,7 @@ pub struct Snapshot {
     pub departed: Vec<Consumer>,
     pub record: Record,
     /// Only read for the stages that need it.
-    pub proxy_clients: super::proxies::ProxyClients,
+    pub proxy_clients: ProxyClients,
 }
 
 /// A broker group, with its master's metadata. System topics and system consumer groups are excluded.
@@ -122,6 +122,15 @@ pub struct Consumer {
     pub connected_to: BTreeSet<String>,
     /// Its running info, if it responded. For listeners in clustering mode, one member's response is used for all.
     pub report: Option<ConsumerRunningInfo>,
+}
+
+/// What the heartbeats show about the clients of Apache's proxies.
+#[derive(Clone, Debug, Default)]
+pub struct ProxyClients {
+    /// The consumer groups that use the remoting port.
+    pub remoting_groups: BTreeSet<String>,
+    /// A description of each failure to read heartbeats. A migration does not need that permission, so it continues.
+    pub failures: Vec<String>,
 }
 
 impl Side {
@@ -305,6 +314,13 @@ impl Consumer {
         let here = table.iter().filter(|(queue, _)| queue.broker_name == group);
         Some(here.map(|(queue, info)| ((queue.topic.clone(), queue.queue_id), info.commit_offset)).collect())
     }
+}
+
+/// Returns the topics of these groups; where they differ, a writable one with the most queues.
+pub fn topics_of(groups: &[Group]) -> BTreeMap<&str, &TopicConfig> {
+    let mut all: Vec<&TopicConfig> = groups.iter().flat_map(|group| group.topics.values()).collect();
+    all.sort_by_key(|topic| (perm::is_writeable(topic.perm), topic.write_queue_nums));
+    all.into_iter().map(|topic| (topic.topic_name.as_str(), topic)).collect()
 }
 
 /// Returns a setting; empty if there is none of that name.

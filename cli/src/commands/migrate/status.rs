@@ -3,7 +3,7 @@
 use super::held::Held;
 use super::snapshot::{Registration, Side, Snapshot, StageOptions, is_writable};
 use super::step::Step;
-use super::{copy, drain, finish, ordered, record};
+use super::{copy, drain, finish, ordered, preconditions};
 use crate::output;
 use crate::table::table;
 
@@ -11,7 +11,7 @@ pub fn decide(snapshot: &Snapshot, options: &StageOptions) -> Step {
     let held = Held::find(snapshot, options, Side::Old).only_ordered();
     let (stage, next) = stage(snapshot, options, &held);
 
-    let mut lines = Vec::from_iter(record::describe_missing_group(snapshot, options));
+    let mut lines = Vec::from_iter(preconditions::describe_missing_group(snapshot, options));
     for (topic, _) in ordered::topics(snapshot, options).iter().filter(|(_, reason)| reason.is_certain) {
         let place =
             match (snapshot.accepts_writes(Side::Old, topic), snapshot.accepts_writes(Side::New, topic)) {
