@@ -46,7 +46,8 @@ impl EarlySends {
         let mut early = Vec::new();
         for (topic, before) in &self.stored_before {
             let arrived = count_stored(groups, topic) - before;
-            if arrived > 0 && has_several_groups(groups, topic) {
+            // The queues of one broker group enter the route together.
+            if arrived > 0 && queues::used_groups(&queues::declared(groups, topic)) > 1 {
                 early.push(format!("{arrived} of topic {topic}"));
             }
         }
@@ -65,9 +66,4 @@ impl EarlySends {
 fn count_stored(groups: &[Group], topic: &str) -> i64 {
     let ends = groups.iter().filter_map(|group| group.backlog.as_ref()).flat_map(|backlog| &backlog.ends);
     ends.filter(|((name, _), _)| name == topic).map(|(_, end)| end).sum()
-}
-
-/// The queues of one broker group enter the route together.
-fn has_several_groups(groups: &[Group], topic: &str) -> bool {
-    queues::declared(groups, topic).iter().filter(|count| **count > 0).count() > 1
 }

@@ -44,6 +44,11 @@ pub fn total(counts: &Counts) -> u32 {
     counts.iter().sum()
 }
 
+/// Returns how many broker groups have queues.
+pub fn used_groups(counts: &Counts) -> usize {
+    counts.iter().filter(|queues| **queues > 0).count()
+}
+
 /// Returns the counts for another side with `groups` broker groups. The queues of one group stay together, and keep their
 /// place in the producers' list. Topics from different groups go to different groups, as far as there are any.
 pub fn placed(source: &Counts, groups: usize) -> Counts {
@@ -56,8 +61,7 @@ pub fn placed(source: &Counts, groups: usize) -> Counts {
 
 /// Returns whether `target` has as many queues as `source`, on no more broker groups.
 pub fn is_equivalent(source: &Counts, target: &Counts) -> bool {
-    let used = |counts: &Counts| counts.iter().filter(|queues| **queues > 0).count();
-    total(source) == total(target) && used(target) <= used(source)
+    total(source) == total(target) && used_groups(target) <= used_groups(source)
 }
 
 /// Describes write queues that producers do not use, beside some that they use. After a move, nothing would tell them apart.
