@@ -26,7 +26,7 @@ use crate::model::ClusterModel;
 use crate::placement::HostLayout;
 use crate::ports::CONSOLE;
 use crate::supervisor::Listener;
-use crate::{files, kept_ports, state_file};
+use crate::{files, kept_ports, token};
 
 /// Delay before the console can restart after it has exited.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ impl Console {
         let socket = TcpListener::bind((bind, CONSOLE.saturating_add(layout.offset)))
             .or_else(|_| TcpListener::bind((bind, 0)))?;
         socket.set_nonblocking(true)?;
-        let (port, key) = (socket.local_addr()?.port(), state_file::generate_token());
+        let (port, key) = (socket.local_addr()?.port(), token::generate());
         let (args, args_rx) = watch::channel(args(model, layout));
         let activator = Activator { socket, gantry_bin, dir: console_dir(model, layout), key: key.clone() };
         let watched = args.subscribe();

@@ -14,8 +14,8 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::clock::now;
 use crate::event::Event;
-use crate::runner::now;
 use crate::start_error::StartError;
 use crate::supervisor::Listener;
 use crate::{files, secrets};

@@ -35,11 +35,13 @@
 //! | `restart.rs` | restart backoff and limit (no I/O) |
 //! | `supervisor.rs` | supervises one member: start, wait for readiness, restart, stop |
 //! | `member.rs` | the entry point of a member's process |
+//! | `clock.rs`, `token.rs` | the time in whole seconds, and random tokens |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod addresses;
 mod archive;
 mod child;
+mod clock;
 mod cluster;
 pub mod console;
 pub mod control;
@@ -67,6 +69,7 @@ mod settings;
 mod start_error;
 mod state_file;
 mod supervisor;
+mod token;
 
 pub use addresses::Addresses;
 pub use broker::server::offline_restore::{Request as StoreRestore, restore as restore_store};

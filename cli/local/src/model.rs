@@ -19,7 +19,7 @@ use planner::{Timestamp, plan};
 use serde_json::{Value, json};
 
 use crate::control::Annotation;
-use crate::state_file::generate_token;
+use crate::token;
 
 pub(crate) use state::PersistedState;
 
@@ -107,7 +107,7 @@ impl ClusterModel {
             persisted,
             secrets: BTreeMap::new(),
             requests: BTreeMap::new(),
-            entropy: generate_token(),
+            entropy: token::generate(),
         };
         model.apply_manifest(manifest, &ProbeResults::default(), now)?;
         Ok(model)

@@ -9,13 +9,13 @@ use manifest::Validated;
 use manifest::documents::Documents;
 use members::documents::Target;
 use members::{Members, ProbeResults, RemoteMembers, Secret};
-use planner::Timestamp;
 use planner::in_memory::MemberCall;
 use planner::observed::Observation;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::addresses::{Addresses, wait_until_registered};
+use crate::clock::now;
 use crate::console::Console;
 use crate::control::{Annotation, Socket};
 use crate::documents::Declared;
@@ -302,9 +302,4 @@ impl Runner {
             self.note(error.to_string());
         }
     }
-}
-
-/// Returns the current time in whole seconds, the precision of timestamps in Kubernetes.
-pub(crate) fn now() -> Timestamp {
-    Timestamp::from_second(Timestamp::now().as_second()).unwrap_or(Timestamp::UNIX_EPOCH)
 }

@@ -11,9 +11,7 @@ use manifest::Validated;
 use crate::files::{DataDir, file_error};
 use crate::model::PersistedState;
 use crate::start_error::StartError;
-
-/// Number of random bytes in a token.
-const TOKEN_BYTES: usize = 32;
+use crate::token;
 
 /// Loads the state of an earlier run. Without a state file, adopts the stores found in the directory, and also returns
 /// a note about any that exceed the manifest's group count.
@@ -48,7 +46,7 @@ fn path(data: &DataDir, cluster: &str) -> PathBuf {
 }
 
 fn adopt_stores(data: &Path, manifest: &Validated) -> Result<(PersistedState, Option<String>), StartError> {
-    let mut state = PersistedState { token: generate_token(), ..PersistedState::default() };
+    let mut state = PersistedState { token: token::generate(), ..PersistedState::default() };
     let mut groups = BTreeSet::new();
     let entries = fs::read_dir(data).map_err(|source| file_error("read directory", data, source))?;
     for name in entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
@@ -84,10 +82,6 @@ fn group_of(dir: &str, cluster: &str) -> Option<u32> {
     let (group, ordinal) = numbers.split_once('-')?;
     ordinal.parse::<u32>().ok()?;
     group.parse().ok()
-}
-
-pub(crate) fn generate_token() -> String {
-    rand::random::<[u8; TOKEN_BYTES]>().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -9,8 +9,9 @@ use members::{ProbeResults, RemoteMembers, Secret};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::{Runner, now};
+use super::Runner;
 use crate::archive::ArchivePaths;
+use crate::clock::now;
 use crate::console::Console;
 use crate::control::{ControlRequest, Socket};
 use crate::event::Event;
