@@ -1,13 +1,14 @@
 //! MQTT 3.1, 3.1.1 and 5. Sessions, retained messages and wills are stored by one broker group, the *home group*. See
 //! `docs/develop/mqtt.md` for the manual and `docs/internals/mqtt.md` for the design.
 //!
-//! - Wire: `socket`, `upgrade`, `websocket`: transports; `decode`, `encode`: packets; `reason`: reason codes; `mapping`:
-//!   conversion between packets and stored messages
-//! - One client: `connect`: from CONNECT to CONNACK; `connection`: the established connection; `inbound`: its packets
-//!   that need the brokers; `subscriptions`; `outbox`, `backlog`: what waits for it; `deliveries`: what it is sent
+//! - Wire: `socket`, `upgrade`, `websocket`: transports; `decode`, `encode`, `fields`: packets; `reason`: reason codes;
+//!   `mapping`: conversion between packets and stored messages
+//! - One client: `connect`: from CONNECT to CONNACK; `session`: what they agreed; `connection`: the established
+//!   connection; `inbound`: its packets that need the brokers; `subscriptions`; `outbox`, `backlog`: what waits for it;
+//!   `deliveries`: what it is sent
 //! - The home group: `home`: writes; `lease`; `elsewhere`: topics that it lacks
 //! - Fan-out: `reader`: reads the logs; `hub`: subscribers and their cursors; `filters`, `topic_list`: what they want;
-//!   `shared`: shared subscriptions
+//!   `shared`, `popped`: shared subscriptions
 
 mod backlog;
 mod connect;
@@ -16,6 +17,7 @@ mod decode;
 mod deliveries;
 mod elsewhere;
 mod encode;
+mod fields;
 mod filters;
 mod home;
 mod hub;
@@ -23,8 +25,10 @@ mod inbound;
 mod lease;
 mod mapping;
 mod outbox;
+mod popped;
 mod reader;
 mod reason;
+mod session;
 mod shared;
 mod socket;
 mod subscriptions;

@@ -18,7 +18,7 @@ use protocol::mqtt::SessionState;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until};
 
-use super::connect::{self, MAX_TOPIC_ALIAS, Session};
+use super::connect::{self, MAX_TOPIC_ALIAS};
 use super::decode::{ENTRY_BYTES, Frame};
 use super::deliveries::Deliveries;
 use super::encode::{Ack, PINGRESP};
@@ -26,6 +26,7 @@ use super::inbound::{Inbound, Outcome, Request, Response};
 use super::mapping;
 use super::outbox::LAG_GRACE_PERIOD;
 use super::reason::{Reason, Rejection, ensure};
+use super::session::Session;
 use super::socket::{self, BufferedSocket};
 use super::subscriptions::Subscriptions;
 use crate::peer::Peer;

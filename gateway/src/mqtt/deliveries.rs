@@ -11,12 +11,12 @@ use protocol::mqtt::{Action, InFlight};
 use tokio::time::Instant;
 
 use super::backlog::Backlog;
-use super::connect::Session;
 use super::encode::{Ack, PacketId};
 use super::home::{ROUND_ENTRIES, Round};
 use super::outbox::{Delivery, Source};
+use super::popped::Popped;
 use super::reason::{Reason, Rejection};
-use super::shared::Popped;
+use super::session::Session;
 use super::socket::BufferedSocket;
 use super::subscriptions::Subscriptions;
 

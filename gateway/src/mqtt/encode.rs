@@ -1,25 +1,9 @@
 //! Encodes packets for clients into a buffer. The codec's own encoder would copy each payload for each subscriber. No
 //! I/O.
 
+use super::fields::{is_allowed, property, push_length, push_property, push_string};
 use super::outbox::Delivery;
 use super::reason::Rejection;
-
-/// Identifiers of MQTT 5's properties.
-pub mod property {
-    pub const PAYLOAD_FORMAT: u8 = 0x01;
-    pub const MESSAGE_EXPIRY: u8 = 0x02;
-    pub const CONTENT_TYPE: u8 = 0x03;
-    pub const RESPONSE_TOPIC: u8 = 0x08;
-    pub const CORRELATION_DATA: u8 = 0x09;
-    pub const SUBSCRIPTION_ID: u8 = 0x0B;
-    pub const SESSION_EXPIRY: u8 = 0x11;
-    pub const ASSIGNED_CLIENT_ID: u8 = 0x12;
-    pub const REASON_STRING: u8 = 0x1F;
-    pub const RECEIVE_MAXIMUM: u8 = 0x21;
-    pub const TOPIC_ALIAS_MAXIMUM: u8 = 0x22;
-    pub const USER: u8 = 0x26;
-    pub const MAXIMUM_PACKET_SIZE: u8 = 0x27;
-}
 
 pub const PINGRESP: [u8; 2] = [0xD0, 0];
 const CONNACK: u8 = 0x20;
@@ -209,32 +193,4 @@ impl Encoder {
             properties.iter().for_each(|part| out.extend(*part));
         }
     }
-}
-
-/// Returns whether all clients accept a string. Many disconnect on control characters and noncharacters, as MQTT
-/// allows.
-pub fn is_text(text: &str) -> bool {
-    text.chars().all(is_allowed)
-}
-
-fn is_allowed(c: char) -> bool {
-    !(c.is_control() || matches!(c, '\u{FDD0}'..='\u{FDEF}') || c as u32 & 0xFFFE == 0xFFFE)
-}
-
-pub fn push_property(out: &mut Vec<u8>, id: u8, value: &[u8]) {
-    out.push(id);
-    push_string(out, value);
-}
-
-pub fn push_string(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.extend((bytes.len() as u16).to_be_bytes());
-    out.extend(bytes);
-}
-
-fn push_length(out: &mut Vec<u8>, mut length: usize) {
-    while length > 0x7F {
-        out.push(length as u8 | 0x80);
-        length >>= 7;
-    }
-    out.push(length as u8);
 }

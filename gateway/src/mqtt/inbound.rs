@@ -13,11 +13,11 @@ use mqtt_proto::v5::{Subscribe, Unsubscribe};
 use protocol::mqtt::{Action, Message};
 use tokio::time::Instant;
 
-use super::connect::Session;
 use super::elsewhere;
 use super::encode::Ack;
 use super::home::{ROUND_ENTRIES, Round};
 use super::reason::Rejection;
+use super::session::Session;
 use super::subscriptions::{Granted, Subscriptions};
 
 /// Maximum size of a round, unless a single message is larger. Reading from the client pauses while this many bytes are

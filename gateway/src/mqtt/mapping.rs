@@ -11,7 +11,7 @@ use protocol::mqtt::names::{DEFAULT_TOPIC, first_level, topic_of};
 use protocol::mqtt::{Message, Will};
 use protocol::properties;
 
-use super::encode::{is_text, property, push_property, push_string};
+use super::fields::{is_text, property, push_property, push_string};
 use super::reason::{Rejection, ensure};
 use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::mapping::Content;
-use super::shared::Popped;
+use super::popped::Popped;
 use crate::Protocol;
 use crate::state::Gateway;
 

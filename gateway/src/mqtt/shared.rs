@@ -24,13 +24,14 @@ use remoting::Response;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::connect::Session;
 use super::home;
 use super::mapping::Envelope;
 use super::outbox::{Delivery, Message, Outbox, Source};
+use super::popped::{Load, Popped, RETRY_DELAY};
 use super::reader::CLOCK_SKEW_MS;
+use super::session::Session;
 use crate::Protocol;
-use crate::in_flight::{InFlightGuard, Location, Outcome};
+use crate::in_flight::{InFlightGuard, Location};
 use crate::state::Gateway;
 
 /// A pop cannot be cancelled. It must end before the home group has the consumer group deleted, or it would create the
@@ -40,22 +41,9 @@ const LONG_POLL: Duration = Duration::from_secs(3);
 const POP_MESSAGES: usize = 8;
 /// How often a client's topics are looked up. One that is created later is read from its start.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(1);
-const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// One client's part in a shared subscription. Dropping it ends its readers.
 pub struct Member(watch::Sender<Load>);
-
-#[derive(Clone, Copy, Default)]
-struct Load {
-    popped: usize,
-    has_left: bool,
-}
-
-/// A message that one client has taken. Dropping it gives the message to another.
-pub struct Popped {
-    guard: Option<InFlightGuard>,
-    load: watch::Sender<Load>,
-}
 
 struct Readers {
     gateway: Arc<Gateway>,
@@ -93,27 +81,6 @@ impl Member {
 impl Drop for Member {
     fn drop(&mut self) {
         self.0.send_modify(|load| load.has_left = true);
-    }
-}
-
-#[allow(clippy::boxed_local, reason = "deliveries hold a box, and pass these methods as functions")]
-impl Popped {
-    pub fn acknowledge(mut self: Box<Self>) {
-        self.guard.take().map(|guard| guard.settle(Outcome::Accepted));
-    }
-
-    /// Gives up a message that this client cannot get. If no client can, it becomes a dead letter.
-    pub fn pass_on(mut self: Box<Self>) {
-        if let Some(mut guard) = self.guard.take() {
-            guard.on_failed(std::time::Instant::now() + RETRY_DELAY);
-            guard.settle(Outcome::Failed);
-        }
-    }
-}
-
-impl Drop for Popped {
-    fn drop(&mut self) {
-        self.load.send_modify(|load| load.popped -= 1);
     }
 }
 
@@ -248,11 +215,8 @@ impl Readers {
                 lite_topic: None,
                 receipt: OwnedReceipt::of(receipt),
             };
-            self.load.send_modify(|load| load.popped += 1);
-            let popped = Box::new(Popped {
-                guard: Some(InFlightGuard::new(&self.gateway, &self.bytes, message, location, None)),
-                load: self.load.clone(),
-            });
+            let guard = InFlightGuard::new(&self.gateway, &self.bytes, message, location, None);
+            let popped = Box::new(Popped::new(guard, &self.load));
             let envelope = Envelope::read(topic, record.properties);
             // A consumer group can start a little before the requested time.
             if envelope.is_copy

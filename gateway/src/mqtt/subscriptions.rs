@@ -13,13 +13,13 @@ use protocol::mqtt::names::split_share;
 use protocol::mqtt::{Action, Positions, Subscription, Verdict};
 use tokio::sync::RwLockReadGuard;
 
-use super::connect::{Session, report};
 use super::filters::MAX_LEVELS;
 use super::home::{ROUND_ENTRIES, Round};
 use super::hub::SubscriberId;
 use super::mapping::MAX_NAME;
 use super::outbox::Outbox;
 use super::reason::{Reason, Rejection, ensure};
+use super::session::{Session, report};
 use super::{reader, shared};
 
 /// Approximate memory use of one filter level in the hub's trie.
