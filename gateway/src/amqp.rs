@@ -1,15 +1,16 @@
 //! AMQP 1.0 as JMS clients use it. See `docs/develop/jms.md` for the manual and `docs/internals/decisions/0034-jms.md` for the rationale.
 //!
-//! - No I/O: `value`, `encode`, `frame`, `error`: the wire format; `endpoint`: sessions, links and credit; `terminus`:
-//!   link sources and targets; `message`: conversion to and from stored messages; `selector`
+//! - No I/O: `code`, `value`, `encode`, `frame`, `error`: the wire format; `endpoint`: sessions, links and credit;
+//!   `terminus`: link sources and targets; `message`: conversion to and from stored messages; `selector`
 //! - `handshake`: SASL and open; `connection`: the socket loop; `links`: handling of endpoint events
 //! - `destination`: finding and creating topics
-//! - Sending: `sender`, `transaction`
+//! - Sending: `pending_send`, `sender`, `transaction`
 //! - Receiving: each subscription has an `owner` task, which maintains its `group` on the brokers and starts its
 //!   `reader`s. They fill its `feed`, from which each `consumer` takes messages.
 //! - Across gateways: `temporary` destinations, and the uniqueness of a `client_id`
 
 mod client_id;
+mod code;
 pub mod connection;
 mod consumer;
 mod destination;
@@ -23,6 +24,7 @@ mod handshake;
 mod links;
 mod message;
 mod owner;
+mod pending_send;
 mod reader;
 mod selector;
 mod sender;

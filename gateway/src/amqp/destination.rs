@@ -20,7 +20,7 @@ use settings::broker as key;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::sender::PendingSend;
+use super::pending_send::PendingSend;
 use super::terminus::QUEUE_GROUP_PREFIX;
 use crate::outages::Call;
 use crate::state::Gateway;

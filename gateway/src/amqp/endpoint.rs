@@ -11,11 +11,12 @@ use std::sync::Arc;
 
 use frontend::budget::{Budget, Permit};
 
+use super::code;
 use super::encode::OutValue::{self, Bool, Null, Raw, Str, UByte, UInt, ULong, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, Frame};
 use super::terminus::{Terminus, is_dynamic};
-use super::value::{Value, code};
+use super::value::Value;
 pub use crate::in_flight::Outcome;
 pub use incoming::Delivery;
 pub use outgoing::Modification;

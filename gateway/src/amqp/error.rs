@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use frontend::error::{Code, ResponseError};
 
+use super::code;
 use super::encode::OutValue;
-use super::value::code;
 
 /// Description length limit, so that an error fits in the smallest frame size that a peer may negotiate.
 const MAX_DESCRIPTION: usize = 380;

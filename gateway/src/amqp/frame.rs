@@ -4,9 +4,10 @@
 //! |---|---|---|---|---|
 //! | size | offset, in units of 4 bytes | AMQP or SASL | channel | performative, payload |
 
+use super::code;
 use super::encode::OutValue;
 use super::error::{Error, ensure};
-use super::value::{Value, code};
+use super::value::Value;
 
 pub const MIN_SIZE: u32 = 512;
 pub const MAX_SIZE: u32 = 64 << 10;

@@ -10,11 +10,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use super::client_id::{self, ClientIdGuard};
+use super::code;
 use super::encode::OutValue::{Bool, Composite, Map, Null, Raw, Str, Symbol, Symbols, UByte, UInt, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, MAX_SIZE, MIN_SIZE};
 use super::links::record_rejection;
-use super::value::{Value, code};
+use super::value::Value;
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;

@@ -16,17 +16,19 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
 use super::consumer::{Consumer, Unsettled};
-use super::destination;
 use super::endpoint::{Delivery, ENTRY_BYTES, Endpoint, Event, LinkId, Outcome, transaction_id};
 use super::error::{Condition, Error, ensure};
 use super::group::Group;
 use super::message::Sections;
 use super::owner;
-use super::sender::{PendingSend, Sender};
+use super::pending_send::PendingSend;
+use super::sender::{Sender, Stored};
 use super::temporary::{self, Destination};
-use super::terminus::{Kind, Subscription, Terminus, address_of, queue_group, target_of};
+use super::terminus::{
+    Kind, Subscription, TemporaryRequest, Terminus, address_of, is_temporary_address, queue_group, target_of,
+};
 use super::transaction::Transaction;
-use super::value::code;
+use super::{code, destination};
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;
@@ -69,8 +71,7 @@ pub enum Role {
 pub enum TaskResult {
     Attached(LinkId, Result<Role, Error>),
     Unsubscribed(LinkId, Result<(), Error>),
-    /// The deliveries, their total size in bytes, and the result of storing them.
-    Stored(Vec<Delivery>, usize, Result<(), Error>),
+    Stored(Stored),
     /// A transaction that has waited for the quota.
     Declared(Delivery, u64),
     Committed(Delivery, Result<(), Error>),
@@ -88,7 +89,10 @@ impl Links {
         done: UnboundedSender<TaskResult>,
     ) -> Links {
         let (pending_sends, waiting) = unbounded_channel();
-        peer.gateway.spawn(report_panic(sender.clone().run(waiting, done.clone()), done.clone()));
+        let results = done.clone();
+        let on_stored = move |stored| _ = results.send(TaskResult::Stored(stored));
+        peer.gateway.spawn(report_panic(sender.clone().run(waiting, on_stored), done.clone()));
+
         let (wake, roles, first, transactions, last_transaction, sending_bytes, tasks) = Default::default();
         let mut throttle = Throttle::default();
         login.refresh(&mut throttle);
@@ -221,7 +225,7 @@ impl Links {
             }
             TaskResult::Attached(id, Err(error)) => self.detach(id, Err(error)),
             TaskResult::Unsubscribed(id, result) => self.detach(id, result),
-            TaskResult::Stored(deliveries, bytes, result) => {
+            TaskResult::Stored(Stored { deliveries, bytes, result }) => {
                 self.sending_bytes -= bytes;
                 deliveries.into_iter().for_each(|delivery| self.settle(delivery, result.clone()));
             }
@@ -256,7 +260,7 @@ impl Links {
     fn on_attach(&mut self, id: LinkId, terminus: Terminus) {
         self.roles.insert(id, Role::Attaching);
         let own = match &terminus {
-            Terminus::Temporary(temporary::Request::Consume(address, _)) => {
+            Terminus::Temporary(TemporaryRequest::Consume(address, _)) => {
                 self.roles.values().find_map(|role| match role {
                     Role::Temporary(own) if own.address == *address => Some(own.clone()),
                     _ => None,
@@ -292,7 +296,7 @@ impl Links {
     fn check(&self, target: Option<String>, bytes: Bytes) -> Result<PendingSend, Error> {
         let sections = Sections::read(&bytes)?;
         let topic = target.map_or_else(|| target_of(sections.to().unwrap_or("")), Ok)?;
-        let is_temporary = temporary::is_address(&topic);
+        let is_temporary = is_temporary_address(&topic);
         if !is_temporary {
             self.login.authorize_publish(&topic)?;
         }
@@ -408,9 +412,12 @@ async fn open(
     }
     match terminus {
         Terminus::Coordinator => Ok(Role::Coordinator),
-        Terminus::Temporary(request) => Box::pin(temporary::open(peer, request, own, wake)).await,
+        Terminus::Temporary(request) => match Box::pin(temporary::open(peer, request, own, wake)).await? {
+            temporary::Link::Creator(destination) => Ok(Role::Temporary(destination)),
+            temporary::Link::Consumer(consumer) => Ok(Role::Consumer(consumer)),
+        },
         Terminus::Producer(target) => {
-            if let Some(topic) = target.as_ref().filter(|target| !temporary::is_address(target)) {
+            if let Some(topic) = target.as_ref().filter(|target| !is_temporary_address(target)) {
                 login.authorize_publish(topic)?;
                 destination::open(&gateway, topic, peer.caller.as_ref()).await?;
             }

@@ -18,10 +18,11 @@ use bytes::Bytes;
 use protocol::message::Record;
 use protocol::properties::{self, names};
 
+use super::code;
 use super::encode::OutValue::{self, Binary, Bool, Composite, Described, Map, Null, Raw, Str, Symbol, UInt};
 use super::error::{Error, ensure};
 use super::selector::{Scalar, Selector};
-use super::value::{Value, code};
+use super::value::Value;
 use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 
 /// Limit on the encoded message annotations that consumers add to a message.

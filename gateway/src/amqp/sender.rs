@@ -2,52 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use frontend::budget::Permit;
 use frontend::error::{Code, ResponseError};
-use frontend::throttle::Throttle;
 use futures::future::join_all;
-use protocol::properties::{self, names};
 use remoting::Caller;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::destination;
 use super::endpoint::Delivery;
 use super::error::Error;
-use super::links::TaskResult;
-use crate::message::Outgoing;
+use super::pending_send::PendingSend;
 use crate::peer::Peer;
 
 const MAX_BATCH_BYTES: usize = 256 << 10;
-/// Upper bound on the size of a record's fixed part plus its topic.
-const RECORD_OVERHEAD: usize = 256;
 
-/// A validated message that waits to be stored.
-pub struct PendingSend {
-    pub topic: String,
-    pub message: Outgoing,
-    pub throttle: Throttle,
-    pub _bytes: Permit,
-}
-
-impl PendingSend {
-    pub fn size(&self) -> usize {
-        self.message.size() + RECORD_OVERHEAD
-    }
-
-    /// Returns when a delayed message is due. Brokers reject delayed messages in a batch.
-    pub fn due_ms(&self) -> Option<i64> {
-        properties::get(&self.message.properties, names::TIMER_DELIVER_MS)?.parse().ok()
-    }
-
-    /// Returns the message group (`JMSXGroupID`).
-    pub fn group(&self) -> Option<&str> {
-        properties::get(&self.message.properties, names::SHARDING_KEY)
-    }
-
-    /// Returns what the messages of one queue have in common: the topic and the message group.
-    pub fn sequence(&self) -> (String, Option<String>) {
-        (self.topic.clone(), self.group().map(str::to_owned))
-    }
+/// The result of storing one batch.
+pub struct Stored {
+    pub deliveries: Vec<Delivery>,
+    /// The total of [`PendingSend::size`].
+    pub bytes: usize,
+    pub result: Result<(), Error>,
 }
 
 #[derive(Clone)]
@@ -73,7 +46,7 @@ impl Sender {
     pub async fn run(
         self,
         mut sends: UnboundedReceiver<(Delivery, PendingSend)>,
-        done: UnboundedSender<TaskResult>,
+        on_stored: impl Fn(Stored),
     ) {
         let mut waiting = Vec::new();
         while sends.recv_many(&mut waiting, usize::MAX).await > 0 {
@@ -81,7 +54,7 @@ impl Sender {
             for (delivery, send) in std::mem::take(&mut waiting) {
                 sequences.entry(send.sequence()).or_default().push((delivery, send));
             }
-            join_all(sequences.into_values().map(|sends| self.store_in_order(sends, &done))).await;
+            join_all(sequences.into_values().map(|sends| self.store_in_order(sends, &on_stored))).await;
         }
     }
 
@@ -105,11 +78,7 @@ impl Sender {
         }
     }
 
-    async fn store_in_order(
-        &self,
-        mut rest: Vec<(Delivery, PendingSend)>,
-        done: &UnboundedSender<TaskResult>,
-    ) {
+    async fn store_in_order(&self, mut rest: Vec<(Delivery, PendingSend)>, on_stored: &impl Fn(Stored)) {
         while !rest.is_empty() {
             let mut remaining_bytes = MAX_BATCH_BYTES.min(self.peer.gateway.config.max_message_size);
             let fitting = rest.iter().take_while(|(_, send)| {
@@ -122,8 +91,7 @@ impl Sender {
             throttle.wait_to_send(delay, &self.peer.gateway.stopping).await;
             let (deliveries, batch): (Vec<_>, Vec<_>) = rest.drain(..count).unzip();
             let result = self.store(&batch).await.map_err(Error::from);
-            let _ =
-                done.send(TaskResult::Stored(deliveries, batch.iter().map(PendingSend::size).sum(), result));
+            on_stored(Stored { deliveries, bytes: batch.iter().map(PendingSend::size).sum(), result });
         }
     }
 }

@@ -16,28 +16,18 @@ use tokio::time::Instant;
 use super::consumer::Consumer;
 use super::error::{Condition, Error};
 use super::feed::FeedReceiver;
-use super::links::Role;
 use super::selector::Selector;
-use super::terminus::{Kind, Subscription};
+use super::terminus::{Kind, Subscription, TEMPORARY_PREFIX, TemporaryRequest};
 use super::{destination, owner};
 use crate::Protocol;
 use crate::message::Outgoing;
 use crate::peer::Peer;
 use crate::state::Gateway;
 
-/// Followed by 128 random bits in hexadecimal. No topic has a colon in its name.
-const PREFIX: &str = "temporary:";
-
-/// An attach that creates or reads a temporary destination.
-#[derive(Debug, PartialEq)]
-pub enum Request {
-    /// A sender with a dynamic target, as JMS uses it. The destination lasts as long as the link.
-    Create {
-        is_topic: bool,
-    },
-    /// A receiver with a dynamic source, which is the only consumer of its destination.
-    CreateAndConsume(Selector),
-    Consume(String, Selector),
+/// An opened link of a temporary destination.
+pub enum Link {
+    Creator(Destination),
+    Consumer(Consumer),
 }
 
 #[derive(Clone)]
@@ -45,11 +35,6 @@ pub struct Destination {
     pub address: String,
     /// A queue's receiver without demand, which keeps the position in the topic while there is no consumer.
     queue: Option<Arc<FeedReceiver>>,
-}
-
-pub fn is_address(address: &str) -> bool {
-    let is_secret = |secret: &str| secret.len() == 32 && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
-    address.strip_prefix(PREFIX).is_some_and(is_secret)
 }
 
 /// Marks a message for the destination with this address, and returns the topic to store it in.
@@ -63,10 +48,10 @@ pub fn redirect(message: &mut Outgoing, address: &str) -> Result<String, Error> 
 /// Opens a link. `own` is the destination that a consumer names, if its connection has created it.
 pub async fn open(
     peer: &Peer,
-    request: Request,
+    request: TemporaryRequest,
     own: Option<Destination>,
     wake: Arc<Notify>,
-) -> Result<Role, Error> {
+) -> Result<Link, Error> {
     let gateway = &peer.gateway;
     let subscribe = async |address: &str, selector, wake| {
         let (topic, tag) = (TOPIC.to_owned(), Some(address.to_owned()));
@@ -74,29 +59,31 @@ pub async fn open(
         owner::join(gateway, subscription, peer.share(&gateway.amqp.bytes), wake).await
     };
     let receiver = match (request, own) {
-        (Request::Create { is_topic }, _) => {
+        (TemporaryRequest::Create { is_topic }, _) => {
             let address = create(gateway).await?;
             let queue = if is_topic {
                 None
             } else {
                 Some(Arc::new(subscribe(&address, Selector::default(), Arc::default()).await?))
             };
-            return Ok(Role::Temporary(Destination { address, queue }));
+            return Ok(Link::Creator(Destination { address, queue }));
         }
-        (Request::CreateAndConsume(selector), _) => {
+        (TemporaryRequest::CreateAndConsume(selector), _) => {
             subscribe(&create(gateway).await?, selector, wake).await?
         }
-        (Request::Consume(_, selector), Some(Destination { queue: Some(queue), .. })) => {
+        (TemporaryRequest::Consume(_, selector), Some(Destination { queue: Some(queue), .. })) => {
             queue.feed.add_selective_receiver(wake, selector)
         }
-        (Request::Consume(address, selector), Some(_)) => subscribe(&address, selector, wake).await?,
-        (Request::Consume(..), None) => {
+        (TemporaryRequest::Consume(address, selector), Some(_)) => {
+            subscribe(&address, selector, wake).await?
+        }
+        (TemporaryRequest::Consume(..), None) => {
             return Err(Condition::NotFound.error(
                 "this connection has no such temporary destination: only its creator can consume from one",
             ));
         }
     };
-    Ok(Role::Consumer(Consumer::new(gateway.clone(), peer.bytes.clone(), receiver)))
+    Ok(Link::Consumer(Consumer::new(gateway.clone(), peer.bytes.clone(), receiver)))
 }
 
 /// Returns a new address, once at least one broker group has the topic.
@@ -108,7 +95,7 @@ async fn create(gateway: &Arc<Gateway>) -> Result<String, Error> {
             Box::pin(extend(gateway, &broker)).await;
         }
     }
-    Ok(format!("{PREFIX}{:032x}", rand::random::<u128>()))
+    Ok(format!("{TEMPORARY_PREFIX}{:032x}", rand::random::<u128>()))
 }
 
 /// Creates the topic in one more broker group and waits for its route. After a failure, the next temporary destination

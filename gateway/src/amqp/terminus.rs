@@ -3,13 +3,15 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use protocol::names::{self, DLQ_PREFIX, MAX_GROUP, NOT_SENDABLE, RETRY_PREFIX};
 
+use super::code;
 use super::error::{Condition, Error, ensure};
 use super::selector::Selector;
-use super::temporary;
-use super::value::{Value, code};
+use super::value::Value;
 
 /// Precedes the topic in the name of a queue's consumer group.
 pub const QUEUE_GROUP_PREFIX: &str = "jms-queue-";
+/// Precedes 128 random bits in hexadecimal in the address of a temporary destination. No topic has a colon in its name.
+pub const TEMPORARY_PREFIX: &str = "temporary:";
 
 #[derive(Debug, PartialEq)]
 pub enum Terminus {
@@ -20,7 +22,7 @@ pub enum Terminus {
     /// A durable source that never expires and is not marked as a queue or a topic. It is a subscription, unless that
     /// would make a consumer of an existing queue skip the backlog.
     Unmarked(Subscription),
-    Temporary(temporary::Request),
+    Temporary(TemporaryRequest),
     /// A lookup of the existing durable subscription with this group. JMS uses it to unsubscribe.
     Lookup(String),
 }
@@ -46,6 +48,18 @@ pub enum Kind {
     SharedDurable,
 }
 
+/// An attach that creates or reads a temporary destination.
+#[derive(Debug, PartialEq)]
+pub enum TemporaryRequest {
+    /// A sender with a dynamic target, as JMS uses it. The destination lasts as long as the link.
+    Create {
+        is_topic: bool,
+    },
+    /// A receiver with a dynamic source, which is the only consumer of its destination.
+    CreateAndConsume(Selector),
+    Consume(String, Selector),
+}
+
 impl Kind {
     pub fn is_durable(self) -> bool {
         matches!(self, Kind::Durable | Kind::SharedDurable)
@@ -54,7 +68,7 @@ impl Kind {
 
 impl Terminus {
     pub fn selector(&self) -> Option<&Selector> {
-        use temporary::Request::{Consume, CreateAndConsume};
+        use TemporaryRequest::{Consume, CreateAndConsume};
         match self {
             Terminus::Consumer(subscription) | Terminus::Unmarked(subscription) => {
                 Some(&subscription.selector)
@@ -80,7 +94,7 @@ impl Terminus {
             (true, ..) => group("durable", desired).map(Terminus::Lookup),
             (false, _, Some(code::TARGET)) if is_dynamic(target) => {
                 let is_topic = target.fields::<7>()[6].has("temporary-topic");
-                Ok(Terminus::Temporary(temporary::Request::Create { is_topic }))
+                Ok(Terminus::Temporary(TemporaryRequest::Create { is_topic }))
             }
             (false, _, Some(code::TARGET)) => address(target).map(Terminus::Producer),
             (false, _, Some(code::COORDINATOR)) => Ok(Terminus::Coordinator),
@@ -120,6 +134,11 @@ pub fn topic_of(address: &str) -> Result<String, Error> {
     Ok(topic)
 }
 
+pub fn is_temporary_address(address: &str) -> bool {
+    let is_secret = |secret: &str| secret.len() == 32 && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
+    address.strip_prefix(TEMPORARY_PREFIX).is_some_and(is_secret)
+}
+
 pub fn address_of(topic: &str) -> String {
     if topic.starts_with(DLQ_PREFIX) { topic.to_owned() } else { topic.replace('%', ".") }
 }
@@ -131,7 +150,7 @@ pub fn is_dynamic(terminus: Value<'_>) -> bool {
 
 /// Returns the topic that messages to an address go to. The address of a temporary destination stands for itself.
 pub fn target_of(address: &str) -> Result<String, Error> {
-    if temporary::is_address(address) { Ok(address.to_owned()) } else { topic_of(address) }
+    if is_temporary_address(address) { Ok(address.to_owned()) } else { topic_of(address) }
 }
 
 /// Returns the consumer group of a queue.
@@ -150,16 +169,16 @@ fn read_source(
     let [_, durable, expiry, _, _, _, distribution, filters, _, _, capabilities] = source.fields();
     let (selector, is_durable) = (read_filters(filters)?, durable.uint() > Some(0));
     if is_dynamic(source) {
-        return Ok(Terminus::Temporary(temporary::Request::CreateAndConsume(selector)));
+        return Ok(Terminus::Temporary(TemporaryRequest::CreateAndConsume(selector)));
     }
     let topic = address(source)?.ok_or_else(|| Condition::InvalidField.error("a source needs an address"))?;
-    if temporary::is_address(&topic) {
+    if is_temporary_address(&topic) {
         ensure!(
             !is_durable && !capabilities.has("shared") && !distribution.has("copy"),
             NotImplemented,
             "a temporary destination has no browsers, and no durable or shared subscriptions: use an ordinary consumer"
         );
-        return Ok(Terminus::Temporary(temporary::Request::Consume(topic, selector)));
+        return Ok(Terminus::Temporary(TemporaryRequest::Consume(topic, selector)));
     }
     let is_unmarked =
         is_durable && expiry.has("never") && !capabilities.has("topic") && !capabilities.has("queue");

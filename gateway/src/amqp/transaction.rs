@@ -12,7 +12,8 @@ use super::consumer::Unsettled;
 use super::destination;
 use super::endpoint::{LinkId, Outcome};
 use super::error::{Condition, Error, ensure};
-use super::sender::{PendingSend, Sender};
+use super::pending_send::PendingSend;
+use super::sender::Sender;
 use crate::state::Gateway;
 
 /// How many batches of a commit are checked at the same time.

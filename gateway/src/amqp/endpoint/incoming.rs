@@ -3,8 +3,8 @@
 use super::{Endpoint, Event, LinkId, Stage, read_state, session};
 use crate::amqp::encode::OutValue::{self, Binary, Bool, Composite, Null, Raw, UInt};
 use crate::amqp::error::{self, Condition, Error, ensure};
-use crate::amqp::frame;
-use crate::amqp::value::{Value, code};
+use crate::amqp::value::Value;
+use crate::amqp::{code, frame};
 
 /// Maximum number of unsettled incoming messages per link.
 const CREDIT: u32 = 256;

@@ -7,9 +7,9 @@ use frontend::budget::Permit;
 use super::{Endpoint, Event, LinkId, Session, Stage, read_state, session};
 use crate::amqp::encode::OutValue::{Binary, Bool, Raw, UInt};
 use crate::amqp::error::{Error, ensure};
-use crate::amqp::frame;
 use crate::amqp::message::MAX_ADDED_ANNOTATIONS;
-use crate::amqp::value::{Value, code};
+use crate::amqp::value::Value;
+use crate::amqp::{code, frame};
 use crate::in_flight::Outcome;
 
 /// A transfer frame without its payload is smaller than this.
