@@ -48,7 +48,8 @@ use crate::state::Gateway;
 const MIN_LINK_BYTES: usize = 64 << 20;
 
 /// State shared by all AMQP connections of a gateway.
-pub struct Shared {
+pub struct Amqp {
+    gateway: Arc<Gateway>,
     /// The gateway's AMQP container id, also used as its client id at the brokers.
     id: String,
     client_ids: Mutex<HashSet<String>>,
@@ -61,24 +62,32 @@ pub struct Shared {
     expired: AtomicU64,
 }
 
-impl Shared {
-    pub fn new(bytes: &Arc<Budget>, limit: usize) -> Shared {
-        let (client_ids, owners, settled, expired) = Default::default();
-        let id = format!("gantry-gateway@{}", client::message::unique_key());
-        let bytes = bytes.child("half of maxBufferedBytes for consumers", limit / 2);
-        let link_bytes =
-            Budget::new("maxBufferedBytes, for AMQP sessions and links", limit.max(MIN_LINK_BYTES));
-        Shared { id, client_ids, owners, bytes, link_bytes, settled, expired }
+impl Amqp {
+    pub fn new(gateway: &Arc<Gateway>) -> Arc<Amqp> {
+        let limit = gateway.config.max_buffered_bytes;
+        Arc::new(Amqp {
+            gateway: gateway.clone(),
+            id: format!("gantry-gateway@{}", client::message::unique_key()),
+            client_ids: Mutex::default(),
+            owners: owner::Owners::default(),
+            bytes: gateway.bytes.child("half of maxBufferedBytes for consumers", limit / 2),
+            link_bytes: Budget::new(
+                "maxBufferedBytes, for AMQP sessions and links",
+                limit.max(MIN_LINK_BYTES),
+            ),
+            settled: Default::default(),
+            expired: AtomicU64::new(0),
+        })
     }
 }
 
-pub fn register(metrics: &Metrics, gateway: &Arc<Gateway>) {
-    let gateway = gateway.clone();
+pub fn register(metrics: &Metrics, amqp: &Arc<Amqp>) {
+    let amqp = amqp.clone();
     metrics.counters(
         "gantry_gateway_amqp_settled",
         "Messages delivered to consumers, by outcome.",
         move |emit| {
-            let Shared { settled, expired, .. } = &gateway.amqp;
+            let Amqp { gateway, settled, expired, .. } = &*amqp;
             let outcomes = ["accepted", "released", "failed", "rejected", "expired", "unconfirmed"];
             for (outcome, count) in
                 outcomes.into_iter().zip(settled.iter().chain([expired, &gateway.unconfirmed]))

@@ -1,11 +1,20 @@
 //! The gateway: serves MQTT and AMQP 1.0 clients by calling brokers. It holds no durable state.
 //!
-//! - [`run`]: startup and shutdown; [`config`]: the settings; `metrics`; `state`: state shared by all connections
-//! - `server`: ports, PROXY header and TLS; `login`: authentication and authorization
-//! - `port`: listeners; `peer`: an accepted connection; `counters`: counters per protocol
-//! - `message`: the stored message format of both protocols; `send`: storing messages across a failover
-//! - `outages`: the broker groups that are unavailable; `in_flight`: keeps a popped message invisible until it is settled
-//! - `mqtt`, `amqp`: the protocols, which are independent of each other
+//! A module imports only from those below it in this table.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`run`] | startup and shutdown |
+//! | `server`, `metrics` | ports, PROXY header and TLS; the metrics of both protocols |
+//! | `mqtt`, `amqp` | the protocols, which are independent of each other. `Mqtt` and `Amqp` hold their state |
+//! | `login` | authentication and authorization |
+//! | `send` | stores messages across a failover |
+//! | `in_flight` | keeps a popped message invisible until it is settled |
+//! | `peer` | an accepted connection |
+//! | `state` | `Gateway`, the state that both protocols use |
+//! | `outages` | the broker groups that are unavailable |
+//! | `message` | the stored message format of both protocols |
+//! | [`config`], `port`, `counters` | the settings, the listeners, and the counters per protocol |
 //!
 //! Broker calls, users and resource limits are in the `frontend` crate.
 #![cfg_attr(test, allow(clippy::unwrap_used))]

@@ -42,11 +42,11 @@ use daemon::tasks::Tasks;
 use frontend::budget::Budget;
 use parking_lot::Mutex;
 
-use crate::Config;
 use crate::state::Gateway;
 
 /// State shared by all MQTT connections.
-pub struct Shared {
+pub struct Mqtt {
+    gateway: Arc<Gateway>,
     home: home::Home,
     hub: Mutex<hub::Hub>,
     elsewhere: elsewhere::Topics,
@@ -57,10 +57,12 @@ pub struct Shared {
     max_queued_per_subscriber: usize,
 }
 
-impl Shared {
-    pub fn new(config: &Config, bytes: &Arc<Budget>) -> Shared {
+impl Mqtt {
+    pub fn new(gateway: &Arc<Gateway>) -> Arc<Mqtt> {
+        let Gateway { config, bytes, .. } = &**gateway;
         let max_queued = config.max_buffered_bytes / 2;
-        Shared {
+        Arc::new(Mqtt {
+            gateway: gateway.clone(),
             home: home::Home::default(),
             hub: Mutex::new(hub::Hub::new(rand::random())),
             elsewhere: elsewhere::Topics::new(config),
@@ -68,7 +70,7 @@ impl Shared {
             queued: bytes.child("half of maxBufferedBytes", max_queued),
             max_queued,
             max_queued_per_subscriber: config.mqtt_max_queued_bytes,
-        }
+        })
     }
 
     /// Returns whether lagging subscribers must give up their backlog. This happens well before reading has to pause for
@@ -88,10 +90,10 @@ impl Shared {
 }
 
 /// Starts the tasks that all MQTT connections need. Dropping the result stops them.
-pub fn start(gateway: &Arc<Gateway>) -> Tasks {
+pub fn start(mqtt: &Arc<Mqtt>) -> Tasks {
     let mut tasks = Tasks::default();
-    tasks.spawn("mqtt-writer", home::run_writer(gateway.clone()));
-    tasks.spawn("mqtt-lease", lease::run(gateway.clone()));
-    tasks.spawn("mqtt-readers", reader::run_all(gateway.clone()));
+    tasks.spawn("mqtt-writer", home::run_writer(mqtt.clone()));
+    tasks.spawn("mqtt-lease", lease::run(mqtt.clone()));
+    tasks.spawn("mqtt-readers", reader::run_all(mqtt.clone()));
     tasks
 }

@@ -7,9 +7,12 @@ use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tracing::info;
 
+use crate::amqp::{self, Amqp};
+use crate::mqtt::Mqtt;
 use crate::port::{Listener, Protocol};
+use crate::server::{self, Server};
 use crate::state::Gateway;
-use crate::{Config, metrics, server};
+use crate::{Config, metrics};
 
 pub use frontend::run::RunError;
 
@@ -64,9 +67,11 @@ async fn run_until_shutdown(
     daemon::config::log_unknown(&config.unknown);
     let process = Process::start(&config, |state| info!("gateway {state}"))?;
     let gateway = Gateway::new(config, &process);
-    crate::amqp::register(&process.metrics, &gateway);
+    let amqp = Amqp::new(&gateway);
+    let mqtt = Mqtt::new(&gateway);
+    amqp::register(&process.metrics, &amqp);
     metrics::register(&process.metrics, &gateway);
 
-    let serve = server::serve(listeners.clients, gateway.clone());
+    let serve = server::serve(listeners.clients, Server { gateway: gateway.clone(), mqtt, amqp });
     process.run(gateway.cluster.clone(), listeners.http, shutdown, gateway.stopping.clone(), serve).await
 }

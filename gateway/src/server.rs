@@ -16,23 +16,36 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tracing::{debug, info};
 
+use crate::amqp::{self, Amqp};
+use crate::mqtt::{self, Mqtt};
 use crate::peer::Peer;
 use crate::port::{Listener, Protocol};
 use crate::state::Gateway;
 
+/// The state that a new connection may need.
+pub struct Server {
+    pub gateway: Arc<Gateway>,
+    pub mqtt: Arc<Mqtt>,
+    pub amqp: Arc<Amqp>,
+}
+
 /// Serves until the gateway stops and its connections have ended.
-pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
-    let _mqtt_tasks = crate::mqtt::start(&gateway);
-    join_all(listeners.into_iter().map(|listener| listen(listener, &gateway))).await;
+pub async fn serve(listeners: Vec<Listener>, server: Server) {
+    let server = Arc::new(server);
+    let gateway = &server.gateway;
+
+    let _mqtt_tasks = mqtt::start(&server.mqtt);
+    join_all(listeners.into_iter().map(|listener| listen(listener, &server))).await;
     gateway.stopping.wait().await;
     let _ = timeout(frontend::cluster::CALL_TIMEOUT, gateway.finished()).await;
 }
 
-async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: &Arc<Gateway>) {
+async fn listen(Listener { socket, protocol, requires_tls }: Listener, server: &Arc<Server>) {
+    let gateway = &server.gateway;
     if let Ok(addr) = socket.local_addr() {
         info!(%addr, protocol = protocol.label(), requires_tls, "gateway listening");
     }
-    let admit = |tcp, slot| handle_connection(tcp, slot, gateway.clone(), protocol, requires_tls);
+    let admit = |tcp, slot| handle_connection(tcp, slot, server.clone(), protocol, requires_tls);
     let (rejected, drain) =
         (&gateway.counters(protocol).rejected_connections, gateway.config.shutdown_timeout);
     let accept = accept_until(socket, &gateway.connections, rejected, &gateway.stopping, drain, admit);
@@ -42,12 +55,13 @@ async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: 
 async fn handle_connection(
     tcp: TcpStream,
     slot: Arc<Slot>,
-    gateway: Arc<Gateway>,
+    server: Arc<Server>,
     protocol: Protocol,
     requires_tls: bool,
 ) {
+    let gateway = &server.gateway;
     let admitted = tokio::select! {
-        admitted = Box::pin(timeout(gateway.config.handshake_timeout, handshake(tcp, slot, &gateway, protocol))) => admitted,
+        admitted = Box::pin(timeout(gateway.config.handshake_timeout, handshake(tcp, slot, gateway, protocol))) => admitted,
         () = gateway.stopping.wait() => return,
     };
     let (socket, peer) = match admitted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
@@ -62,8 +76,8 @@ async fn handle_connection(
     let _open = Counted::new(&gateway.counters(protocol).connections);
     // Boxed, so that a connection takes only the memory of its own protocol.
     match protocol {
-        Protocol::Mqtt => Box::pin(crate::mqtt::connection::serve(socket, peer)).await,
-        Protocol::Amqp => Box::pin(crate::amqp::connection::serve(socket, peer)).await,
+        Protocol::Mqtt => Box::pin(mqtt::connection::serve(socket, peer, &server.mqtt)).await,
+        Protocol::Amqp => Box::pin(amqp::connection::serve(socket, peer, &server.amqp)).await,
     }
 }
 

@@ -1,4 +1,4 @@
-//! State shared by all connections of a gateway.
+//! State shared by all connections of a gateway, whatever their protocol. Each protocol keeps its own state on top of it.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -20,11 +20,9 @@ use crate::{Config, Protocol};
 
 pub struct Gateway {
     pub config: Config,
-    pub amqp: crate::amqp::Shared,
     pub cluster: Arc<Cluster>,
     pub outages: Arc<Outages>,
     pub permissions: Arc<Permissions>,
-    pub mqtt: crate::mqtt::Shared,
     pub acceptor: Acceptor,
     pub load_balancers: LoadBalancers,
     pub connections: Arc<Slots>,
@@ -45,7 +43,6 @@ impl Gateway {
         let (cluster, permissions) = process.clients(&config, None);
         let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
-            amqp: crate::amqp::Shared::new(&bytes, config.max_buffered_bytes),
             outages: Outages::new(&cluster, config.send_timeout),
             cluster,
             permissions,
@@ -54,7 +51,6 @@ impl Gateway {
             connections: Slots::new(config.max_connections),
             login_bytes: bytes
                 .child("a sixteenth of maxBufferedBytes for logins", config.max_buffered_bytes / 16),
-            mqtt: crate::mqtt::Shared::new(&config, &bytes),
             bytes,
             counters: Default::default(),
             unconfirmed: AtomicU64::new(0),

@@ -25,9 +25,9 @@ use remoting::Response;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::Amqp;
 use super::error::{Condition, Error};
 use super::sender::is_generated;
-use crate::state::Gateway;
 
 const LEASE: Duration = Duration::from_secs(15);
 const RENEWAL: Duration = Duration::from_secs(5);
@@ -40,19 +40,19 @@ pub struct ClientIdGuard {
 }
 
 struct Claim {
-    gateway: Arc<Gateway>,
+    amqp: Arc<Amqp>,
     group: String,
     /// False for a random ID that a client library has generated, which is not worth a request to each master.
     is_cluster_wide: bool,
 }
 
 /// Claims a client ID. Each user has its own IDs, so that it cannot lock out another's clients. Cancel safe.
-pub async fn claim(gateway: &Arc<Gateway>, user: &str, client_id: &str) -> Result<ClientIdGuard, Error> {
+pub async fn claim(amqp: &Arc<Amqp>, user: &str, client_id: &str) -> Result<ClientIdGuard, Error> {
     let hash = BASE64.encode(Key::new(&Secret::new(user)).mac(client_id.as_bytes()));
     let group = format!("{}{hash}", access::JMS_CLIENT_PREFIX);
-    let claim = Claim { gateway: gateway.clone(), group, is_cluster_wide: !is_generated(client_id) };
+    let claim = Claim { amqp: amqp.clone(), group, is_cluster_wide: !is_generated(client_id) };
     let ((granted, is_granted), (holder, held)) = (oneshot::channel(), oneshot::channel());
-    gateway.spawn(claim.run(granted, holder));
+    amqp.gateway.spawn(claim.run(granted, holder));
     match is_granted.await {
         Ok(()) => Ok(ClientIdGuard { _held: held }),
         Err(_) => Err(Condition::Locked.error(format_args!("client id {client_id:.200} is in use"))),
@@ -77,7 +77,7 @@ impl Claim {
     }
 
     async fn try_acquire(&self) -> bool {
-        if !self.gateway.amqp.client_ids.lock().insert(self.group.clone()) {
+        if !self.amqp.client_ids.lock().insert(self.group.clone()) {
             return false;
         }
         self.register().await;
@@ -91,7 +91,7 @@ impl Claim {
     /// Joins the group under the gateway's id and the end of the lease, which replaces the previous entry.
     async fn register(&self) {
         let body = HeartbeatData {
-            client_id: format!("{} {}", self.gateway.amqp.id, now_ms() + LEASE.as_millis() as i64),
+            client_id: format!("{} {}", self.amqp.id, now_ms() + LEASE.as_millis() as i64),
             producer_data_set: vec![ProducerData { group_name: self.group.clone() }],
             ..Default::default()
         }
@@ -105,15 +105,15 @@ impl Claim {
         let lists = lists.iter().filter_map(|list| ProducerConnection::decode(&list.body).ok());
         lists.flat_map(|list| list.connection_set).any(|member| {
             member.client_id.rsplit_once(' ').is_some_and(|(gateway, until_ms)| {
-                gateway != self.gateway.amqp.id && until_ms.parse().is_ok_and(|until: i64| now_ms() < until)
+                gateway != self.amqp.id && until_ms.parse().is_ok_and(|until: i64| now_ms() < until)
             })
         })
     }
 
     async fn release(&self) {
-        let fields = Fields(&[("clientID", &*self.gateway.amqp.id), ("producerGroup", &*self.group)]);
+        let fields = Fields(&[("clientID", &*self.amqp.id), ("producerGroup", &*self.group)]);
         self.call_masters(Request::new(RequestCode::UNREGISTER_CLIENT, &fields)).await;
-        self.gateway.amqp.client_ids.lock().remove(&self.group);
+        self.amqp.client_ids.lock().remove(&self.group);
     }
 
     /// Sends a request to every master. After the first response, it waits only briefly for the others.
@@ -121,7 +121,8 @@ impl Claim {
         if !self.is_cluster_wide {
             return Vec::new();
         }
-        let (masters, deadline) = (self.gateway.cluster.all_masters().await, Instant::now() + CALL_TIMEOUT);
+        let (masters, deadline) =
+            (self.amqp.gateway.cluster.all_masters().await, Instant::now() + CALL_TIMEOUT);
         let (mut calls, mut responses, mut until) = (FuturesUnordered::new(), Vec::new(), deadline);
         for (_, master) in &masters {
             calls.push(master.call(request, deadline));

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -12,10 +13,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until, timeout
 
 use super::endpoint::{Endpoint, Limits};
 use super::error::{Condition, Error};
-use super::frame;
 use super::handshake::{Handshake, Opened};
 use super::links::Links;
 use super::sender::Sender;
+use super::{Amqp, frame};
 use crate::peer::Peer;
 
 const READ_SIZE: usize = 8 << 10;
@@ -25,16 +26,17 @@ const MAX_UNWRITTEN: usize = 1 << 20;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves a connection until it ends.
-pub async fn serve(mut socket: Socket, peer: Peer) {
+pub async fn serve(mut socket: Socket, peer: Peer, amqp: &Arc<Amqp>) {
     let (mut input, mut output) = (BytesMut::new(), Vec::new());
-    let handshake = Handshake { socket: &mut socket, peer: &peer, input: &mut input, output: &mut output };
+    let handshake =
+        Handshake { amqp, socket: &mut socket, peer: &peer, input: &mut input, output: &mut output };
     let opened = tokio::select! {
         opened = Box::pin(handshake.run()) => opened,
         () = peer.close_requested() => return,
     };
     if let Ok(opened) = opened {
         let peer = opened.login.peer.clone();
-        output = run_connection(&mut socket, &peer, opened, input, output).await;
+        output = run_connection(amqp, &mut socket, &peer, opened, input, output).await;
     }
     peer.slot.release_quotas();
     let close = async {
@@ -48,6 +50,7 @@ pub async fn serve(mut socket: Socket, peer: Peer) {
 
 /// Runs an opened connection until it closes. Returns the bytes that remain to be written.
 async fn run_connection(
+    amqp: &Arc<Amqp>,
     socket: &mut Socket,
     peer: &Peer,
     opened: Opened,
@@ -66,8 +69,8 @@ async fn run_connection(
         (every(login.recheck_interval()), every(heartbeat.unwrap_or(idle_timeout).min(idle_timeout / 4)));
     let limits = Limits { links: config.amqp_max_links, message_size: config.max_message_size, frame_size };
     let (sender, (done, mut reports)) = (Sender::new(peer.clone(), &client_id), unbounded_channel());
-    let endpoint = Endpoint::new(client_id, limits, peer.share(&peer.gateway.amqp.link_bytes));
-    let mut links = Links::new(endpoint, peer.clone(), login, sender, done);
+    let endpoint = Endpoint::new(client_id, limits, peer.share(&amqp.link_bytes));
+    let mut links = Links::new(amqp.clone(), endpoint, peer.clone(), login, sender, done);
     links.endpoint.is_qpid_jms = is_qpid_jms;
     let ((mut reader, mut writer), wake) = (tokio::io::split(socket), links.wake.clone());
     let (mut writing, mut is_flushed) = (Bytes::from(output), false);

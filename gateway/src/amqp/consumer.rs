@@ -13,12 +13,12 @@ use protocol::message::SYS_COMPRESSED;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::Amqp;
 use super::endpoint::{Endpoint, LinkId, Modification, Outcome};
 use super::error::Condition;
 use super::feed::{Feed, FeedReceiver, Message};
 use super::message::{MAX_ADDED_ANNOTATIONS, Stored, merge_maps};
 use crate::Protocol;
-use crate::state::Gateway;
 
 /// Initial window for slow start, because `JmsTemplate` requests 1,000 messages to read one. The window doubles after
 /// it has been full for `GROW_AFTER`.
@@ -40,7 +40,7 @@ pub struct Consumer {
     batch: usize,
     /// The connection's part of `maxBufferedBytes`.
     bytes: Arc<Budget>,
-    gateway: Arc<Gateway>,
+    amqp: Arc<Amqp>,
     window: usize,
     unsettled: Arc<Budget>,
     copies: Arc<Budget>,
@@ -60,17 +60,17 @@ pub struct Unsettled {
 }
 
 impl Consumer {
-    pub fn new(gateway: Arc<Gateway>, bytes: Arc<Budget>, receiver: FeedReceiver) -> Consumer {
-        gateway.counters(Protocol::Amqp).subscriptions.fetch_add(1, Relaxed);
-        let unsettled = Budget::new("amqpMaxUnsettled", gateway.config.amqp_max_unsettled);
-        let copies = Budget::new("amqpMaxUnsettledBytes", gateway.config.amqp_max_unsettled_bytes);
+    pub fn new(amqp: Arc<Amqp>, bytes: Arc<Budget>, receiver: FeedReceiver) -> Consumer {
+        amqp.gateway.counters(Protocol::Amqp).subscriptions.fetch_add(1, Relaxed);
+        let unsettled = Budget::new("amqpMaxUnsettled", amqp.gateway.config.amqp_max_unsettled);
+        let copies = Budget::new("amqpMaxUnsettledBytes", amqp.gateway.config.amqp_max_unsettled_bytes);
         let probe = receiver.feed.probe();
         Consumer {
             receiver,
             due: None,
             batch: MAX_INBOX,
             bytes,
-            gateway,
+            amqp,
             window: INITIAL_WINDOW,
             unsettled,
             copies,
@@ -129,7 +129,7 @@ impl Consumer {
     }
 
     fn free_capacity(&self) -> usize {
-        let (config, used) = (&self.gateway.config, self.unsettled.used());
+        let (config, used) = (&self.amqp.gateway.config, self.unsettled.used());
         let window = if self.is_memory_low() { INITIAL_WINDOW } else { self.window };
         let limit = window.max(used + usize::from(self.may_exceed_window)).min(config.amqp_max_unsettled);
         if self.copies.used() < config.amqp_max_unsettled_bytes { limit.saturating_sub(used) } else { 0 }
@@ -138,7 +138,7 @@ impl Consumer {
     /// Returns whether memory is low. Consumers that retain unsettled messages then get no more, which leaves memory
     /// for active ones.
     fn is_memory_low(&self) -> bool {
-        self.gateway.amqp.bytes.used() > self.gateway.config.max_buffered_bytes / 4
+        self.amqp.bytes.used() > self.amqp.gateway.config.max_buffered_bytes / 4
     }
 
     fn deliver(&mut self, endpoint: &mut Endpoint<Unsettled>, link: LinkId, mut message: Message) {
@@ -151,7 +151,8 @@ impl Consumer {
                 "the next message has {} bytes, and the max-message-size of this link is {limit}",
                 payload.len()
             ));
-            self.gateway
+            self.amqp
+                .gateway
                 .counters(Protocol::Amqp)
                 .record_rejection("message-size-exceeded", format_args!("{}", error.description));
             self.receiver.feed.requeue(message);
@@ -162,7 +163,7 @@ impl Consumer {
             && message.group.is_none()
             && (self.copies.used() + message.record.len() > MAX_COPIES || self.is_memory_low())
         {
-            (message.record, message.bytes) = (Vec::new(), self.gateway.amqp.bytes.force_acquire(0));
+            (message.record, message.bytes) = (Vec::new(), self.amqp.bytes.force_acquire(0));
         }
         let permits = [self.unsettled.force_acquire(1), self.copies.force_acquire(message.record.len())];
         endpoint.transfer(
@@ -175,7 +176,7 @@ impl Consumer {
                 _permits: permits,
             },
         );
-        self.gateway.counters(Protocol::Amqp).messages_out.fetch_add(1, Relaxed);
+        self.amqp.gateway.counters(Protocol::Amqp).messages_out.fetch_add(1, Relaxed);
         self.may_exceed_window = false;
     }
 
@@ -188,7 +189,7 @@ impl Consumer {
             stored.encode(body, message.prior_failures.saturating_add(message.failures), annotations, now_ms)
         };
         if stored.is_expired(now_ms) {
-            self.gateway.amqp.expired.fetch_add(1, Relaxed);
+            self.amqp.expired.fetch_add(1, Relaxed);
             return Err(Outcome::Accepted);
         }
         // Java brokers store no checksum with the messages of a batch.
@@ -201,14 +202,14 @@ impl Consumer {
             return Ok(encode(&decoded.body));
         };
         let details = format_args!("to deliver message {} of {}: {damage}", decoded.id, decoded.topic);
-        self.gateway.counters(Protocol::Amqp).record_rejection("damaged", details);
+        self.amqp.gateway.counters(Protocol::Amqp).record_rejection("damaged", details);
         Err(Outcome::Rejected)
     }
 }
 
 impl Drop for Consumer {
     fn drop(&mut self) {
-        self.gateway.counters(Protocol::Amqp).subscriptions.fetch_sub(1, Relaxed);
+        self.amqp.gateway.counters(Protocol::Amqp).subscriptions.fetch_sub(1, Relaxed);
     }
 }
 
@@ -233,14 +234,14 @@ impl Unsettled {
     }
 
     /// Applies the outcome. Returns the task that reports it to the broker, if one is needed.
-    pub fn settle(self, gateway: &Gateway, mut outcome: Outcome) -> Option<JoinHandle<()>> {
+    pub fn settle(self, amqp: &Amqp, mut outcome: Outcome) -> Option<JoinHandle<()>> {
         let Unsettled { mut message, feed, .. } = self;
-        gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);
+        amqp.settled[outcome as usize].fetch_add(1, Relaxed);
         if outcome == Outcome::Failed {
             message.failures += 1;
             let mut failures = message.failures;
             if let Some(guard) = &mut message.guard {
-                let retry_at = std::time::Instant::now() + gateway.config.amqp_redelivery_delay;
+                let retry_at = std::time::Instant::now() + amqp.gateway.config.amqp_redelivery_delay;
                 guard.on_failed(retry_at);
                 (message.retry_at, failures) =
                     (Some(retry_at), failures.saturating_add(message.prior_failures));

@@ -22,11 +22,11 @@ use protocol::requests::{EncodeExt, Fields, NoFields};
 use remoting::{Caller, Response};
 use tokio::time::{Instant, sleep};
 
+use super::Amqp;
 use super::error::{Condition, Error, ensure};
 use super::selector::Selector;
 use super::terminus::{Kind, Subscription};
 use crate::outages::Call;
-use crate::state::Gateway;
 
 /// Group attribute that holds the subscription's kind, topic and selector, separated by spaces.
 const ATTRIBUTE: &str = "jms.subscription";
@@ -55,7 +55,7 @@ pub enum Start {
 }
 
 pub struct Group<'a> {
-    gateway: &'a Gateway,
+    amqp: &'a Amqp,
     name: &'a str,
     /// The user whose shares of the brokers' limits the group uses.
     caller: Option<&'a Caller>,
@@ -64,8 +64,8 @@ pub struct Group<'a> {
 
 impl<'a> Group<'a> {
     /// Creates a handle whose calls share one deadline of `sendTimeoutMillis`.
-    pub fn new(gateway: &'a Gateway, name: &'a str, caller: Option<&'a Caller>) -> Group<'a> {
-        Group { gateway, name, caller, deadline: Instant::now() + gateway.config.send_timeout }
+    pub fn new(amqp: &'a Amqp, name: &'a str, caller: Option<&'a Caller>) -> Group<'a> {
+        Group { amqp, name, caller, deadline: Instant::now() + amqp.gateway.config.send_timeout }
     }
 
     /// Joins the group, which creates it if the brokers allow that.
@@ -77,7 +77,7 @@ impl<'a> Group<'a> {
             subscription_data_set: vec![all],
             ..Default::default()
         };
-        let client_id = self.gateway.amqp.id.clone();
+        let client_id = self.amqp.id.clone();
         let body =
             HeartbeatData { client_id, consumer_data_set: vec![consumer], ..Default::default() }.encode();
         let request = Request { body: &body, ..self.request(RequestCode::HEART_BEAT, &NoFields) };
@@ -85,7 +85,7 @@ impl<'a> Group<'a> {
     }
 
     pub async fn unregister(&self) {
-        let fields = [("clientID", &*self.gateway.amqp.id), ("consumerGroup", self.name)];
+        let fields = [("clientID", &*self.amqp.id), ("consumerGroup", self.name)];
         self.try_all(RequestCode::UNREGISTER_CLIENT, &fields).await;
     }
 
@@ -93,7 +93,7 @@ impl<'a> Group<'a> {
         let fields = [("consumerGroup", self.name)];
         let lists = self.try_all(RequestCode::GET_CONSUMER_CONNECTION_LIST, &fields).await;
         let lists = lists.iter().filter_map(|list| ConsumerConnection::decode(&list.body).ok());
-        lists.flat_map(|list| list.connection_set).any(|member| member.client_id != self.gateway.amqp.id)
+        lists.flat_map(|list| list.connection_set).any(|member| member.client_id != self.amqp.id)
     }
 
     /// Fails if another gateway uses the subscription. Waits for a gateway whose consumer has just left to unregister.
@@ -115,7 +115,7 @@ impl<'a> Group<'a> {
     pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), ResponseError> {
         let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
         let probe = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
-        let brokers = self.gateway.outages.prefer_responsive(route.broker_names());
+        let brokers = self.amqp.gateway.outages.prefer_responsive(route.broker_names());
         first_success(brokers.into_iter().map(probe).collect()).await.map(drop).map_err(|error| {
             match error.code {
                 Code::ConsumerGroupNotFound => ResponseError::new(
@@ -143,7 +143,7 @@ impl<'a> Group<'a> {
     pub async fn find(&self, route: Option<&Topic>) -> Result<Option<Record>, ResponseError> {
         let brokers = route.map(Topic::broker_names).unwrap_or_default();
         let configs =
-            self.gateway.outages.call_available(brokers, |broker| Box::pin(self.config(broker))).await?;
+            self.amqp.gateway.outages.call_available(brokers, |broker| Box::pin(self.config(broker))).await?;
         if let Some(record) = newest_record(configs.into_iter().filter_map(|(_, config)| config)) {
             return Ok(Some(record));
         }
@@ -162,7 +162,7 @@ impl<'a> Group<'a> {
     /// Creates a subscription at the end of its topic in the available broker groups. The others are entered later.
     pub async fn create(&self, record: &Record, route: &Topic) -> Result<(), ResponseError> {
         let enter = |broker| Box::pin(self.enter(broker, record, route, Some(Start::End))) as Call<'_, ()>;
-        self.gateway.outages.call_available(route.broker_names(), enter).await.map(drop)
+        self.amqp.gateway.outages.call_available(route.broker_names(), enter).await.map(drop)
     }
 
     /// Stores a subscription in a broker group that lacks it, in place of an older one that was replaced while the broker
@@ -206,7 +206,7 @@ impl<'a> Group<'a> {
 
         let fields = Fields(&[("consumerGroup", self.name), ("topic", topic)]);
         let request = self.request(RequestCode::START_POP_GROUP, &fields);
-        let response = self.gateway.cluster.attempt(broker, request, self.deadline).await?;
+        let response = self.amqp.gateway.cluster.attempt(broker, request, self.deadline).await?;
         // Apache's brokers reject the request. A younger start time comes from the creation that is in progress.
         let age_ms = response.field("age").and_then(|age| age.parse::<i64>().ok());
         let age_ms = age_ms.filter(|age_ms| *age_ms > MAX_CLOCK_SKEW_MS);
@@ -225,7 +225,7 @@ impl<'a> Group<'a> {
             Start::End => None,
             Start::Since(start_ms) => Some(start_ms - MAX_CLOCK_SKEW_MS),
         };
-        self.gateway.cluster.offset(broker, topic, queue, at_ms, self.deadline).await
+        self.amqp.gateway.cluster.offset(broker, topic, queue, at_ms, self.deadline).await
     }
 
     /// Deletes the group with its offsets and retries. Its dead letters stay. All broker groups of the topic must
@@ -234,7 +234,7 @@ impl<'a> Group<'a> {
         if let Some(route) = self.route(topic).await? {
             let mut brokers = route.broker_names();
             // A deletion that is likely to fail comes first, so that the subscription then stays complete.
-            brokers.sort_by_cached_key(|broker| !self.gateway.outages.is_unresponsive(broker));
+            brokers.sort_by_cached_key(|broker| !self.amqp.gateway.outages.is_unresponsive(broker));
             for broker in brokers {
                 self.delete_at(broker).await?;
             }
@@ -246,8 +246,12 @@ impl<'a> Group<'a> {
     /// Like [`Group::delete`], but leaves the group in unavailable broker groups; see [`Group::enter`].
     pub async fn delete_where_available(&self, topic: &str) -> Result<(), ResponseError> {
         if let Some(route) = self.route(topic).await? {
-            let brokers = self.gateway.outages.prefer_responsive(route.broker_names());
-            self.gateway.outages.call_available(brokers, |broker| Box::pin(self.delete_at(broker))).await?;
+            let brokers = self.amqp.gateway.outages.prefer_responsive(route.broker_names());
+            self.amqp
+                .gateway
+                .outages
+                .call_available(brokers, |broker| Box::pin(self.delete_at(broker)))
+                .await?;
         }
         self.delete_copies().await;
         Ok(())
@@ -263,14 +267,14 @@ impl<'a> Group<'a> {
         // With `groupName`, brokers keep a retry topic that another group shares.
         let fields = [("groupName", self.name), ("cleanOffset", "true"), ("topic", &retry_topic(self.name))];
         // A frozen master would execute the requests late, and delete the next subscription of this name.
-        let is_target = |broker: &str| !self.gateway.outages.is_unresponsive(broker);
+        let is_target = |broker: &str| !self.amqp.gateway.outages.is_unresponsive(broker);
         for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
             self.try_each(self.request(code, &Fields(&fields)), is_target).await;
         }
     }
 
     async fn route(&self, topic: &str) -> Result<Option<Arc<Topic>>, ResponseError> {
-        match self.gateway.cluster.topic(topic).await {
+        match self.amqp.gateway.cluster.topic(topic).await {
             Err(error) if error.code == Code::TopicNotFound => Ok(None),
             route => route.map(Some),
         }
@@ -296,7 +300,8 @@ impl<'a> Group<'a> {
             ("startAge", &(now_ms() - started_ms).to_string()),
         ];
         let fields = Fields(&fields);
-        let attempt = |code| self.gateway.cluster.attempt(broker, self.request(code, &fields), self.deadline);
+        let attempt =
+            |code| self.amqp.gateway.cluster.attempt(broker, self.request(code, &fields), self.deadline);
         let known = attempt(RequestCode::QUERY_CONSUMER_OFFSET).await?;
         if known.code != ResponseCode::QUERY_NOT_FOUND {
             return success(known).map(drop);
@@ -326,7 +331,7 @@ impl<'a> Group<'a> {
             body: &config.encode(),
             ..self.request(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields)
         };
-        self.gateway.cluster.call_with_retry(broker, request, self.deadline).await.map(drop)
+        self.amqp.gateway.cluster.call_with_retry(broker, request, self.deadline).await.map(drop)
     }
 
     fn request<'r>(&'r self, code: RequestCode, fields: &'r (dyn EncodeExt + Sync)) -> Request<'r> {
@@ -339,7 +344,11 @@ impl<'a> Group<'a> {
         code: RequestCode,
         fields: &[(&str, &str)],
     ) -> Result<Response, ResponseError> {
-        self.gateway.cluster.call_with_retry(broker, self.request(code, &Fields(fields)), self.deadline).await
+        self.amqp
+            .gateway
+            .cluster
+            .call_with_retry(broker, self.request(code, &Fields(fields)), self.deadline)
+            .await
     }
 
     /// Sends a request once to every master and returns the responses received.
@@ -349,8 +358,8 @@ impl<'a> Group<'a> {
 
     /// Sends a request once to each selected master and returns the responses received.
     async fn try_each(&self, request: Request<'_>, is_target: impl Fn(&str) -> bool) -> Vec<Response> {
-        let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
-        let (outages, now) = (&self.gateway.outages, Instant::now());
+        let (masters, mut calls) = (self.amqp.gateway.cluster.all_masters().await, Vec::new());
+        let (outages, now) = (&self.amqp.gateway.outages, Instant::now());
         for (broker, master) in masters.iter().filter(|(broker, _)| is_target(broker)) {
             let deadline = now + if outages.is_unresponsive(broker) { HEDGE_DELAY } else { CALL_TIMEOUT };
             calls.push(async move {

@@ -1,6 +1,7 @@
 //! The AMQP handshake: protocol headers, SASL, the open frame and the client id.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
@@ -10,15 +11,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use super::client_id::{self, ClientIdGuard};
-use super::code;
 use super::encode::OutValue::{Bool, Composite, Map, Null, Raw, Str, Symbol, Symbols, UByte, UInt, UShort};
 use super::error::{self, Condition, Error, ensure};
 use super::frame::{self, MAX_SIZE, MIN_SIZE};
 use super::links::record_rejection;
 use super::value::Value;
+use super::{Amqp, code};
 use crate::login::Login;
 use crate::peer::Peer;
-use crate::state::Gateway;
 
 const AMQP: &[u8] = b"AMQP\0\x01\0\0";
 const SASL: &[u8] = b"AMQP\x03\x01\0\0";
@@ -40,6 +40,7 @@ pub struct Opened {
 }
 
 pub struct Handshake<'a> {
+    pub amqp: &'a Arc<Amqp>,
     pub socket: &'a mut Socket,
     pub peer: &'a Peer,
     pub input: &'a mut BytesMut,
@@ -66,7 +67,7 @@ impl Handshake<'_> {
             None => log_in(self.peer, None).await.map_err(Error::from),
         };
         let open = self.frame(code::OPEN).await?;
-        let opened = async { on_open(Value::read(&mut &open[..])?, login?).await }.await;
+        let opened = async { on_open(self.amqp, Value::read(&mut &open[..])?, login?).await }.await;
         self.respond_to_open(opened.as_ref().err());
         opened.map_err(|error| self.reject(error))
     }
@@ -101,7 +102,7 @@ impl Handshake<'_> {
     }
 
     fn respond_to_open(&mut self, error: Option<&Error>) {
-        let Gateway { amqp, config, .. } = &*self.peer.gateway;
+        let config = &self.peer.gateway.config;
         let mut properties =
             vec![Symbol("product"), Str("Gantry"), Symbol("version"), Str(env!("CARGO_PKG_VERSION"))];
         if error.is_some() {
@@ -112,7 +113,7 @@ impl Handshake<'_> {
             UInt(config.amqp_idle_timeout.as_millis() as u32 / 2),
         );
         let fields = [
-            Str(&amqp.id),
+            Str(&self.amqp.id),
             Null,
             UInt(MAX_SIZE),
             channels,
@@ -188,7 +189,7 @@ impl Handshake<'_> {
     }
 }
 
-async fn on_open(open: Value<'_>, login: Login) -> Result<Opened, Error> {
+async fn on_open(amqp: &Arc<Amqp>, open: Value<'_>, login: Login) -> Result<Opened, Error> {
     let [id, _, frame_size, _, idle_ms, _, _, _, desired, properties] = open.fields();
     let (client_id, idle_ms) = (id.text().unwrap_or("").to_owned(), idle_ms.uint().filter(|ms| *ms > 0));
     let frame_size = frame_size.uint().unwrap_or(MAX_SIZE).min(MAX_SIZE);
@@ -204,7 +205,7 @@ async fn on_open(open: Value<'_>, login: Login) -> Result<Opened, Error> {
         "the client id has more than {MAX_CLIENT_ID} bytes"
     );
     let client_id_guard = if desired.has(SOLE_CONNECTION) {
-        Some(client_id::claim(&login.peer.gateway, login.user().unwrap_or(""), &client_id).await?)
+        Some(client_id::claim(amqp, login.user().unwrap_or(""), &client_id).await?)
     } else {
         None
     };

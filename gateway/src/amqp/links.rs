@@ -20,7 +20,6 @@ use super::endpoint::{Delivery, ENTRY_BYTES, Endpoint, Event, LinkId, Outcome, t
 use super::error::{Condition, Error, ensure};
 use super::group::Group;
 use super::message::Sections;
-use super::owner;
 use super::pending_send::PendingSend;
 use super::sender::{Sender, Stored};
 use super::temporary::{self, Destination};
@@ -28,6 +27,7 @@ use super::terminus::{
     Kind, Subscription, TemporaryRequest, Terminus, address_of, is_temporary_address, queue_group, target_of,
 };
 use super::transaction::Transaction;
+use super::{Amqp, owner};
 use super::{code, destination};
 use crate::login::Login;
 use crate::peer::Peer;
@@ -40,6 +40,7 @@ pub struct Links {
     pub endpoint: Endpoint<Unsettled>,
     /// Notified by feeds.
     pub wake: Arc<Notify>,
+    amqp: Arc<Amqp>,
     peer: Peer,
     login: Login,
     throttle: Throttle,
@@ -82,6 +83,7 @@ pub enum TaskResult {
 
 impl Links {
     pub fn new(
+        amqp: Arc<Amqp>,
         endpoint: Endpoint<Unsettled>,
         peer: Peer,
         login: Login,
@@ -99,6 +101,7 @@ impl Links {
         Links {
             endpoint,
             wake,
+            amqp,
             peer,
             login,
             throttle,
@@ -178,8 +181,8 @@ impl Links {
                     }
                     match transaction.map(|id| self.transactions.get_mut(&id)) {
                         Some(Some(transaction)) => transaction.received.push((message, outcome)),
-                        Some(None) => _ = message.settle(&self.peer.gateway, Outcome::Failed),
-                        None => _ = message.settle(&self.peer.gateway, outcome),
+                        Some(None) => _ = message.settle(&self.amqp, Outcome::Failed),
+                        None => _ = message.settle(&self.amqp, outcome),
                     }
                 }
                 Event::Drain(id) => {
@@ -188,17 +191,18 @@ impl Links {
                     }
                 }
                 Event::Unsubscribe(id, group) => {
-                    let (gateway, login) = (self.peer.gateway.clone(), self.login.clone());
+                    let amqp = self.amqp.clone();
+                    let login = self.login.clone();
                     let unsubscribe = async move {
                         login.authorize(Requirement::group(&group, Actions::SUB))?;
-                        owner::unsubscribe(&gateway, group).await
+                        owner::unsubscribe(&amqp, group).await
                     };
                     self.spawn(async move { TaskResult::Unsubscribed(id, unsubscribe.await) });
                 }
                 Event::Detached(id) => {
                     self.roles.remove(&id);
                     for (_, open) in self.transactions.extract_if(.., |_, open| open.coordinator == id) {
-                        open.roll_back(&self.peer.gateway);
+                        open.roll_back(&self.amqp);
                     }
                 }
             }
@@ -268,7 +272,14 @@ impl Links {
             }
             _ => None,
         };
-        let role = open(self.login.clone(), self.wait_to_send(), terminus, own, self.wake.clone());
+        let role = open(
+            self.amqp.clone(),
+            self.login.clone(),
+            self.wait_to_send(),
+            terminus,
+            own,
+            self.wake.clone(),
+        );
         self.spawn(async move { TaskResult::Attached(id, role.await) });
     }
 
@@ -330,11 +341,14 @@ impl Links {
         );
         let transaction = self.transactions.remove(&transaction_id(id)).ok_or_else(unknown_transaction)?;
         if fail.is_true() {
-            transaction.roll_back(&self.peer.gateway);
+            transaction.roll_back(&self.amqp);
             self.endpoint.settle(delivery, Ok(()));
         } else {
+            let amqp = self.amqp.clone();
             let sender = self.sender.clone();
-            self.spawn(async move { TaskResult::Committed(delivery, transaction.commit(&sender).await) });
+            self.spawn(
+                async move { TaskResult::Committed(delivery, transaction.commit(&amqp, &sender).await) },
+            );
         }
         Ok(())
     }
@@ -399,27 +413,30 @@ pub fn record_rejection(peer: &Peer, error: &Error) {
 }
 
 async fn open(
+    amqp: Arc<Amqp>,
     login: Login,
     send_turn: impl Future<Output = ()>,
     terminus: Terminus,
     own: Option<Destination>,
     wake: Arc<Notify>,
 ) -> Result<Role, Error> {
-    let (peer, gateway) = (&login.peer, login.peer.gateway.clone());
+    let peer = &login.peer;
     if let Terminus::Unmarked(desired) = &terminus {
         may_consume(&login, desired)?;
-        check_is_no_queue(&gateway, desired).await?;
+        check_is_no_queue(&amqp.gateway, desired).await?;
     }
     match terminus {
         Terminus::Coordinator => Ok(Role::Coordinator),
-        Terminus::Temporary(request) => match Box::pin(temporary::open(peer, request, own, wake)).await? {
-            temporary::Link::Creator(destination) => Ok(Role::Temporary(destination)),
-            temporary::Link::Consumer(consumer) => Ok(Role::Consumer(consumer)),
-        },
+        Terminus::Temporary(request) => {
+            match Box::pin(temporary::open(&amqp, peer, request, own, wake)).await? {
+                temporary::Link::Creator(destination) => Ok(Role::Temporary(destination)),
+                temporary::Link::Consumer(consumer) => Ok(Role::Consumer(consumer)),
+            }
+        }
         Terminus::Producer(target) => {
             if let Some(topic) = target.as_ref().filter(|target| !is_temporary_address(target)) {
                 login.authorize_publish(topic)?;
-                destination::open(&gateway, topic, peer.caller.as_ref()).await?;
+                destination::open(&amqp.gateway, topic, peer.caller.as_ref()).await?;
             }
             // Otherwise a client with a new connection for each transaction would never wait.
             send_turn.await;
@@ -427,12 +444,12 @@ async fn open(
         }
         Terminus::Consumer(desired) | Terminus::Unmarked(desired) => {
             may_consume(&login, &desired)?;
-            let receiver = owner::join(&gateway, desired, peer.share(&gateway.amqp.bytes), wake).await?;
-            Ok(Role::Consumer(Consumer::new(gateway, peer.bytes.clone(), receiver)))
+            let receiver = owner::join(&amqp, desired, peer.share(&amqp.bytes), wake).await?;
+            Ok(Role::Consumer(Consumer::new(amqp, peer.bytes.clone(), receiver)))
         }
         Terminus::Lookup(group) => {
             login.authorize(Requirement::group(&group, Actions::SUB))?;
-            Group::new(&gateway, &group, None).look_up().await.map(Role::Found)
+            Group::new(&amqp, &group, None).look_up().await.map(Role::Found)
         }
     }
 }

@@ -16,12 +16,12 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
-use super::destination;
 use super::error::{Condition, Error, ensure};
 use super::feed::{Feed, FeedReceiver};
 use super::group::{Group, Record, Start, queues_in};
 use super::reader::Reader;
 use super::terminus::{Kind, Subscription};
+use super::{Amqp, destination};
 use crate::Protocol;
 use crate::outages::Call;
 use crate::state::Gateway;
@@ -44,31 +44,31 @@ enum Command {
 
 /// Adds a consumer. Every message sent to the topic after this returns reaches the subscription.
 pub async fn join(
-    gateway: &Arc<Gateway>,
+    amqp: &Arc<Amqp>,
     desired: Subscription,
     bytes: Arc<Budget>,
     wake: Arc<Notify>,
 ) -> Result<FeedReceiver, Error> {
     let name =
         if desired.kind == Kind::Private { client::message::unique_key() } else { desired.group.clone() };
-    send_command(gateway, name, |reply| Command::Join(desired, bytes, wake, reply)).await
+    send_command(amqp, name, |reply| Command::Join(desired, bytes, wake, reply)).await
 }
 
-pub async fn unsubscribe(gateway: &Arc<Gateway>, group: String) -> Result<(), Error> {
-    send_command(gateway, group, Command::Unsubscribe).await
+pub async fn unsubscribe(amqp: &Arc<Amqp>, group: String) -> Result<(), Error> {
+    send_command(amqp, group, Command::Unsubscribe).await
 }
 
 async fn send_command<T>(
-    gateway: &Arc<Gateway>,
+    amqp: &Arc<Amqp>,
     name: String,
     command: impl FnOnce(ReplySender<T>) -> Command,
 ) -> Result<T, Error> {
     let (reply, reply_rx) = oneshot::channel();
     let start = |name: &String| {
         let (sender, commands) = mpsc::unbounded_channel();
-        gateway.spawn(
+        amqp.gateway.spawn(
             Owner {
-                gateway: gateway.clone(),
+                amqp: amqp.clone(),
                 name: name.clone(),
                 caller: None,
                 running: None,
@@ -78,12 +78,12 @@ async fn send_command<T>(
         );
         sender
     };
-    let _ = gateway.amqp.owners.0.lock().entry(name).or_insert_with_key(start).send(command(reply));
+    let _ = amqp.owners.0.lock().entry(name).or_insert_with_key(start).send(command(reply));
     reply_rx.await.unwrap_or_else(|_| Err(Condition::Forced.error("the gateway is stopping")))
 }
 
 struct Owner {
-    gateway: Arc<Gateway>,
+    amqp: Arc<Amqp>,
     name: String,
     /// The user of the latest consumer.
     caller: Option<Caller>,
@@ -119,7 +119,7 @@ impl Owner {
                 _ = ticks.tick() => Box::pin(self.on_tick()).await,
             }
             if self.running.is_none() && self.last_heartbeat.is_none() {
-                let mut owners = self.gateway.amqp.owners.0.lock();
+                let mut owners = self.amqp.owners.0.lock();
                 if commands.is_empty() {
                     owners.remove(&self.name);
                     return;
@@ -135,7 +135,7 @@ impl Owner {
         wake: Arc<Notify>,
     ) -> Result<FeedReceiver, Error> {
         self.caller = bytes.caller().cloned();
-        let route = destination::open(&self.gateway, &desired.topic, self.caller.as_ref()).await?;
+        let route = destination::open(&self.amqp.gateway, &desired.topic, self.caller.as_ref()).await?;
         let is_same = self.running.as_ref().is_some_and(|running| running.feed.subscription == desired);
         if self.is_used() {
             let reason = if is_same { "and is not shared" } else { "with another topic, selector or kind" };
@@ -165,8 +165,8 @@ impl Owner {
         });
         running.last_used = Instant::now();
         running.start_ms = record.map_or(running.start_ms, |record| record.start_ms);
-        let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
-        running.start_readers(&self.gateway, &group, &route, true).await?;
+        let group = Group::new(&self.amqp, &self.name, self.caller.as_ref());
+        running.start_readers(&self.amqp.gateway, &group, &route, true).await?;
         Ok(running.feed.add_receiver(wake))
     }
 
@@ -216,12 +216,12 @@ impl Owner {
         feed.release_idle(Instant::now());
         if feed.has_receivers() {
             running.last_used = Instant::now();
-            let Ok(route) = self.gateway.cluster.topic(topic).await else { return };
-            let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
+            let Ok(route) = self.amqp.gateway.cluster.topic(topic).await else { return };
+            let group = Group::new(&self.amqp, &self.name, self.caller.as_ref());
             // Failures are retried on the next tick.
-            if let Err(error) = running.start_readers(&self.gateway, &group, &route, false).await {
+            if let Err(error) = running.start_readers(&self.amqp.gateway, &group, &route, false).await {
                 let details = format_args!("to read {topic}: {}", error.message);
-                self.gateway.counters(Protocol::Amqp).record_rejection("read", details);
+                self.amqp.gateway.counters(Protocol::Amqp).record_rejection("read", details);
             }
             if *kind != Kind::Private && self.last_heartbeat.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
                 self.send_heartbeat(topic, &route).await;
@@ -231,20 +231,20 @@ impl Owner {
         // A broker group that lacks a durable subscription could later be the only one to respond, and it would be
         // created again there, after its messages. So the feed stays until all broker groups have it.
         if kind.is_durable()
-            && let Ok(route) = self.gateway.cluster.topic(topic).await
+            && let Ok(route) = self.amqp.gateway.cluster.topic(topic).await
             && route.readable().any(|broker| !running.missing_queues(&route, broker).is_empty())
         {
             running.last_used = Instant::now();
-            let group = Group::new(&self.gateway, &self.name, self.caller.as_ref());
+            let group = Group::new(&self.amqp, &self.name, self.caller.as_ref());
             // Failures are retried on the next tick.
-            let _ = running.start_readers(&self.gateway, &group, &route, false).await;
+            let _ = running.start_readers(&self.amqp.gateway, &group, &route, false).await;
         }
         let is_expired =
             matches!(kind, Kind::Private | Kind::Shared) || running.last_used.elapsed() >= FEED_RETENTION;
         if *kind != Kind::Queue {
             self.unregister().await;
         }
-        if is_expired || self.gateway.stopping.is_triggered() {
+        if is_expired || self.amqp.gateway.stopping.is_triggered() {
             self.stop().await;
         }
         if *kind == Kind::Shared
@@ -278,7 +278,7 @@ impl Owner {
     }
 
     fn group(&self) -> Group<'_> {
-        Group::new(&self.gateway, &self.name, self.caller.as_ref())
+        Group::new(&self.amqp, &self.name, self.caller.as_ref())
     }
 }
 

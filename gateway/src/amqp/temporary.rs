@@ -18,7 +18,7 @@ use super::error::{Condition, Error};
 use super::feed::FeedReceiver;
 use super::selector::Selector;
 use super::terminus::{Kind, Subscription, TEMPORARY_PREFIX, TemporaryRequest};
-use super::{destination, owner};
+use super::{Amqp, destination, owner};
 use crate::Protocol;
 use crate::message::Outgoing;
 use crate::peer::Peer;
@@ -47,6 +47,7 @@ pub fn redirect(message: &mut Outgoing, address: &str) -> Result<String, Error> 
 
 /// Opens a link. `own` is the destination that a consumer names, if its connection has created it.
 pub async fn open(
+    amqp: &Arc<Amqp>,
     peer: &Peer,
     request: TemporaryRequest,
     own: Option<Destination>,
@@ -56,7 +57,7 @@ pub async fn open(
     let subscribe = async |address: &str, selector, wake| {
         let (topic, tag) = (TOPIC.to_owned(), Some(address.to_owned()));
         let subscription = Subscription { kind: Kind::Private, topic, group: String::new(), selector, tag };
-        owner::join(gateway, subscription, peer.share(&gateway.amqp.bytes), wake).await
+        owner::join(amqp, subscription, peer.share(&amqp.bytes), wake).await
     };
     let receiver = match (request, own) {
         (TemporaryRequest::Create { is_topic }, _) => {
@@ -83,7 +84,7 @@ pub async fn open(
             ));
         }
     };
-    Ok(Link::Consumer(Consumer::new(gateway.clone(), peer.bytes.clone(), receiver)))
+    Ok(Link::Consumer(Consumer::new(amqp.clone(), peer.bytes.clone(), receiver)))
 }
 
 /// Returns a new address, once at least one broker group has the topic.

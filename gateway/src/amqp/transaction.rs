@@ -9,12 +9,11 @@ use futures::future::join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::consumer::Unsettled;
-use super::destination;
 use super::endpoint::{LinkId, Outcome};
 use super::error::{Condition, Error, ensure};
 use super::pending_send::PendingSend;
 use super::sender::Sender;
-use crate::state::Gateway;
+use super::{Amqp, destination};
 
 /// How many batches of a commit are checked at the same time.
 const MAX_CONCURRENT_CHECKS: usize = 16;
@@ -47,22 +46,19 @@ impl Transaction {
     ///
     /// # Errors
     /// [`Condition::RolledBack`] if nothing was stored. With any other error, some or all sends may be stored.
-    pub async fn commit(self, sender: &Sender) -> Result<(), Error> {
+    pub async fn commit(self, amqp: &Amqp, sender: &Sender) -> Result<(), Error> {
         if let Err(error) = self.store(sender).await {
-            self.roll_back(&sender.peer.gateway);
+            self.roll_back(amqp);
             return Err(error);
         }
-        let acks = self
-            .received
-            .into_iter()
-            .filter_map(|(message, outcome)| message.settle(&sender.peer.gateway, outcome));
+        let acks = self.received.into_iter().filter_map(|(message, outcome)| message.settle(amqp, outcome));
         join_all(Vec::from_iter(acks)).await;
         Ok(())
     }
 
-    pub fn roll_back(self, gateway: &Gateway) {
+    pub fn roll_back(self, amqp: &Amqp) {
         for (message, _) in self.received {
-            message.settle(gateway, Outcome::Failed);
+            message.settle(amqp, Outcome::Failed);
         }
     }
 

@@ -13,17 +13,16 @@ use protocol::mqtt::{InFlight, ListRetained, RetainedPage, Subscription};
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use tokio::time::Instant;
 
-use super::home;
 use super::mapping::Envelope;
 use super::outbox::{Delivery, LAG_GRACE_PERIOD, Message, Source};
 use super::reason::Rejection;
-use crate::state::Gateway;
+use super::{Mqtt, home};
 
 /// Maximum number of retained messages per request.
 const PAGE: u32 = 256;
 
 pub struct Backlog<'a> {
-    gateway: &'a Gateway,
+    mqtt: &'a Mqtt,
     repeats: VecDeque<InFlight>,
     /// Repeats from a broker group that does not respond. They must not stop the messages of the other groups.
     /// Each has the time at which the failed request began.
@@ -49,9 +48,9 @@ enum Fetched {
 }
 
 impl<'a> Backlog<'a> {
-    pub fn new(gateway: &'a Gateway, repeats: VecDeque<InFlight>) -> Backlog<'a> {
+    pub fn new(mqtt: &'a Mqtt, repeats: VecDeque<InFlight>) -> Backlog<'a> {
         let (postponed, retained, fetch, ready) = Default::default();
-        Backlog { gateway, repeats, postponed, retained, fetch, ready }
+        Backlog { mqtt, repeats, postponed, retained, fetch, ready }
     }
 
     /// Adds the retained messages of a subscription that were published before an offset.
@@ -96,7 +95,7 @@ impl<'a> Backlog<'a> {
     /// Tries the postponed repeats again whose broker group responds.
     pub fn retry_postponed(&mut self) {
         let due =
-            self.postponed.extract_if(.., |(repeat, _)| self.gateway.cluster.is_healthy(&repeat.broker));
+            self.postponed.extract_if(.., |(repeat, _)| self.mqtt.gateway.cluster.is_healthy(&repeat.broker));
         self.repeats.extend(due.map(|(repeat, _)| repeat));
     }
 
@@ -127,18 +126,18 @@ impl<'a> Backlog<'a> {
     }
 
     fn begin_fetch(&mut self) -> Option<BoxFuture<'a, Result<Fetched, Rejection>>> {
-        let gateway = self.gateway;
+        let mqtt = self.mqtt;
         if let Some(first) = self.repeats.front() {
             let same_group = self.repeats.iter().take_while(|repeat| repeat.broker == first.broker);
             let locations = Vec::from_iter(same_group.map(|repeat| repeat.location));
-            return Some(Box::pin(fetch_repeats(gateway, first.broker.clone(), locations.to_bytes())));
+            return Some(Box::pin(fetch_repeats(mqtt, first.broker.clone(), locations.to_bytes())));
         }
         let (_, listing) = self.retained.pop_first()?;
         Some(Box::pin(async move {
-            let (body, time) = (listing.request.to_bytes(), gateway.config.send_timeout);
+            let (body, time) = (listing.request.to_bytes(), mqtt.gateway.config.send_timeout);
             let page = home::call_for(
-                &gateway.cluster,
-                gateway.mqtt.home.name(),
+                &mqtt.gateway.cluster,
+                mqtt.home.name(),
                 RequestCode::MQTT_RETAINED,
                 &body,
                 time,
@@ -174,7 +173,7 @@ impl<'a> Backlog<'a> {
             }
             Fetched::Page(mut listing, page) => {
                 for (_, bytes) in page.messages {
-                    let Some((message, qos)) = self.read(self.gateway.mqtt.home.name(), &bytes, false) else {
+                    let Some((message, qos)) = self.read(self.mqtt.home.name(), &bytes, false) else {
                         continue;
                     };
                     let (qos, subscription_ids) =
@@ -199,16 +198,16 @@ impl<'a> Backlog<'a> {
         let topic = if record.topic == MQTT_JOURNAL_TOPIC { DEFAULT_TOPIC } else { record.topic };
         let envelope = Envelope::read(topic, record.properties);
         Some((
-            Message::read(self.gateway, broker, (&record, bytes), (envelope.name, is_repeat), 1)?,
+            Message::read(self.mqtt, broker, (&record, bytes), (envelope.name, is_repeat), 1)?,
             envelope.qos,
         ))
     }
 }
 
-async fn fetch_repeats(gateway: &Gateway, broker: String, body: Vec<u8>) -> Result<Fetched, Rejection> {
-    let (cluster, code, begun) = (&gateway.cluster, RequestCode::MQTT_FETCH, Instant::now());
-    if *broker == **gateway.mqtt.home.name() {
-        let records = home::call_for(cluster, &broker, code, &body, gateway.config.send_timeout).await;
+async fn fetch_repeats(mqtt: &Mqtt, broker: String, body: Vec<u8>) -> Result<Fetched, Rejection> {
+    let (cluster, code, begun) = (&mqtt.gateway.cluster, RequestCode::MQTT_FETCH, Instant::now());
+    if *broker == **mqtt.home.name() {
+        let records = home::call_for(cluster, &broker, code, &body, mqtt.gateway.config.send_timeout).await;
         return Ok(Fetched::Repeats(records.map_err(Rejection::unavailable)?));
     }
     Ok(home::call(cluster, &broker, code, &body).await.map_or(Fetched::Postponed(begun), Fetched::Repeats))

@@ -18,7 +18,7 @@ use super::reason::{Reason, Rejection, ensure};
 use super::session::{MAX_CLIENT_ID, Session, keep_will, report};
 use super::socket::BufferedSocket;
 use super::subscriptions::Subscriptions;
-use super::{mapping, reader};
+use super::{Mqtt, mapping, reader};
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;
@@ -32,7 +32,11 @@ const TAKEOVER_TIME: Duration = Duration::from_secs(2);
 const TAKEOVER_PAUSE: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(200));
 
 /// Reads the CONNECT, and attaches the connection to its session or rejects it.
-pub async fn handshake<'a>(stream: &mut BufferedSocket, peer: &'a Peer) -> Option<Session<'a>> {
+pub async fn handshake<'a>(
+    stream: &mut BufferedSocket,
+    peer: &Peer,
+    mqtt: &'a Arc<Mqtt>,
+) -> Option<Session<'a>> {
     let mut encoder = Encoder { is_v5: false, is_v3_1: false, max_packet: usize::MAX, includes_reason: true };
     let connect = tokio::select! {
         read = timeout(peer.gateway.config.handshake_timeout, read(stream, peer, &mut encoder)) => read.ok()?.transpose()?,
@@ -40,7 +44,7 @@ pub async fn handshake<'a>(stream: &mut BufferedSocket, peer: &'a Peer) -> Optio
     };
     let (id, session) = match connect {
         Ok((connect, is_bridge, _buffered)) => {
-            (connect.client_id.clone(), open(connect, is_bridge, peer, encoder).await)
+            (connect.client_id.clone(), open(connect, is_bridge, peer, mqtt, encoder).await)
         }
         Err(rejection) => (Arc::default(), Err(rejection)),
     };
@@ -61,7 +65,7 @@ pub async fn accept(
     let (config, encoder) = (&session.gateway().config, session.encoder);
     subscriptions.outbox.set_may_pause(true);
     let state = match &resumed {
-        Some(key) => resume(session.gateway(), key, subscriptions).await,
+        Some(key) => resume(session.mqtt, key, subscriptions).await,
         None => Ok(SessionState::default()),
     };
     match &state {
@@ -117,12 +121,13 @@ async fn read(
     Ok(Some((connect, is_bridge, permit)))
 }
 
-async fn open(
+async fn open<'a>(
     connect: Connect,
     is_bridge: bool,
     peer: &Peer,
+    mqtt: &'a Arc<Mqtt>,
     encoder: Encoder,
-) -> Result<Session<'_>, Rejection> {
+) -> Result<Session<'a>, Rejection> {
     check(&connect, encoder.is_v5)?;
     let (gateway, password) = (&peer.gateway, connect.password.as_deref().unwrap_or_default());
     let login = Login::new(peer, connect.username.as_deref().map(|user| (user, password))).await?;
@@ -152,7 +157,7 @@ async fn open(
     };
     // Everything that can reject the client comes first, because attaching changes the session.
     let will = request.will.as_deref().map(|will| keep_will(&login.peer, will)).transpose()?;
-    let attachment = Attachment::new(gateway);
+    let attachment = Attachment::new(mqtt);
     let throttle = match login.admit() {
         Ok(throttle) => throttle,
         Err(error) if is_id_assigned => return Err(error.into()),
@@ -165,6 +170,7 @@ async fn open(
     let attach = |force| Action::Connect { request: Box::new(mqtt::Connect { force, ..request.clone() }) };
     let is_resumed = take_over(&attachment, attach).await? == Verdict::Connected { is_resumed: true };
     Ok(Session {
+        mqtt,
         throttle,
         keep_alive_timeout: Duration::from_millis(1500) * connect.keep_alive.into(),
         window: connect
@@ -228,13 +234,13 @@ async fn take_over(
 }
 
 async fn resume(
-    gateway: &Gateway,
+    mqtt: &Mqtt,
     key: &SessionKey,
     subscriptions: &Subscriptions<'_>,
 ) -> Result<SessionState, Rejection> {
-    let (home, time) = (gateway.mqtt.home.name(), gateway.config.send_timeout);
+    let (home, time) = (mqtt.home.name(), mqtt.gateway.config.send_timeout);
     let state: Option<SessionState> =
-        home::call_for(&gateway.cluster, home, RequestCode::MQTT_GET_SESSION, &key.to_bytes(), time)
+        home::call_for(&mqtt.gateway.cluster, home, RequestCode::MQTT_GET_SESSION, &key.to_bytes(), time)
             .await
             .map_err(Rejection::unavailable)?;
     let mut state = state
@@ -242,10 +248,10 @@ async fn resume(
     let mut stored = std::mem::take(&mut state.subscriptions);
     subscriptions.remove_forbidden(&mut stored).await?;
     if !stored.is_empty() {
-        let ends = reader::ends(gateway).await?;
+        let ends = reader::ends(mqtt).await?;
         let starts = stored.iter_mut().map(|subscription| &mut subscription.start);
-        reader::clamp(gateway, starts.chain([&mut state.positions]).collect(), &ends).await;
-        gateway.mqtt.hub.lock().forget_lost(&mut state);
+        reader::clamp(mqtt, starts.chain([&mut state.positions]).collect(), &ends).await;
+        mqtt.hub.lock().forget_lost(&mut state);
         subscriptions.resume(stored, state.positions.clone(), ends)?;
     }
     Ok(state)

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::tls::Socket;
@@ -23,12 +24,12 @@ use super::decode::{ENTRY_BYTES, Frame};
 use super::deliveries::Deliveries;
 use super::encode::{Ack, PINGRESP};
 use super::inbound::{Inbound, Outcome, Request, Response};
-use super::mapping;
 use super::outbox::LAG_GRACE_PERIOD;
 use super::reason::{Reason, Rejection, ensure};
 use super::session::Session;
 use super::socket::{self, BufferedSocket};
 use super::subscriptions::Subscriptions;
+use super::{Mqtt, mapping};
 use crate::peer::Peer;
 
 /// Reading from a client pauses while this many bytes of responses wait to be written.
@@ -40,9 +41,9 @@ const POSITION_INTERVAL: Duration = Duration::from_secs(60);
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
 
 /// Serves one connection until it closes.
-pub async fn serve(socket: Socket, peer: Peer) {
+pub async fn serve(socket: Socket, peer: Peer, mqtt: &Arc<Mqtt>) {
     let Some(mut stream) = Box::pin(socket::accept(socket, &peer)).await else { return };
-    if let Some(mut session) = Box::pin(connect::handshake(&mut stream, &peer)).await {
+    if let Some(mut session) = Box::pin(connect::handshake(&mut stream, &peer, mqtt)).await {
         let resumed = session.resumed.take();
         let subscriptions = Subscriptions::new(&session);
         if let Some(state) = Box::pin(connect::accept(&mut stream, &session, &subscriptions, resumed)).await {
@@ -330,7 +331,7 @@ impl<'a> Connection<'a> {
                 || Reason::PROTOCOL_ERROR.error(format_args!("topic alias {alias} has no name yet"));
             name.clone_from(&self.aliases.get(&alias).ok_or_else(unknown)?.0);
         } else {
-            let budget = self.session.login.peer.share(&self.session.gateway().mqtt.filter_bytes);
+            let budget = self.session.login.peer.share(&self.session.mqtt.filter_bytes);
             self.aliases.insert(alias, (name.clone(), budget.try_acquire(name.len() + ENTRY_BYTES)?));
         }
         Ok(())
@@ -413,8 +414,8 @@ impl<'a> Connection<'a> {
         );
         let holds_memory =
             self.stream.stalled_for() > LAG_GRACE_PERIOD || self.deliveries.backlog.is_lagging(now);
-        ensure!(!holds_memory || !gateway.mqtt.is_memory_low(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
-        if self.subscriptions.outbox.enforce_limit(gateway.mqtt.backlog_limit(), now) {
+        ensure!(!holds_memory || !self.session.mqtt.is_memory_low(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
+        if self.subscriptions.outbox.enforce_limit(self.session.mqtt.backlog_limit(), now) {
             self.subscriptions.rewind();
         }
         self.deliveries.backlog.retry_postponed();

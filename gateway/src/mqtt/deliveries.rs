@@ -79,7 +79,7 @@ impl<'a> Deliveries<'a> {
         Deliveries {
             session,
             subscriptions,
-            backlog: Backlog::new(session.gateway(), repeats),
+            backlog: Backlog::new(session.mqtt, repeats),
             is_held: false,
             paused_until: None,
             in_flight: released()

@@ -1,6 +1,7 @@
 //! Topics that exist, but not in the home group. The home group stores their MQTT messages in its default topic, where
 //! MQTT subscribers read them. For the topic's own consumers, the gateway also sends a copy, at least once.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use frontend::cluster::cache::{Cache, CacheConfig};
@@ -16,12 +17,12 @@ use protocol::properties;
 use protocol::requests::Fields;
 use tokio::time::Instant;
 
+use super::Mqtt;
 use super::mapping::COPY;
 use super::reason::Rejection;
 use crate::Config;
 use crate::message::Outgoing;
 use crate::peer::Peer;
-use crate::state::Gateway;
 
 /// Whether each topic is one of these. Unlike the cache of routes, it also remembers the names that are no topics.
 pub struct Topics(Cache<bool>);
@@ -40,22 +41,19 @@ impl Topics {
 }
 
 /// Returns a copy of a message if its topic needs one.
-pub async fn copy_of(peer: &Peer, message: &Message) -> Result<Option<Copy>, Rejection> {
-    let gateway = &peer.gateway;
+pub async fn copy_of(mqtt: &Arc<Mqtt>, message: &Message) -> Result<Option<Copy>, Rejection> {
     let Some(topic) = topic_of(&message.name)
-        .filter(|topic| topic != DEFAULT_TOPIC && gateway.cluster.has_several_groups())
+        .filter(|topic| topic != DEFAULT_TOPIC && mqtt.gateway.cluster.has_several_groups())
     else {
         return Ok(None);
     };
-    let is_elsewhere = gateway.mqtt.elsewhere.0.get(&topic, |_| {
-        let (gateway, topic) = (gateway.clone(), topic.to_string());
+    let is_elsewhere = mqtt.elsewhere.0.get(&topic, |_| {
+        let (mqtt, topic) = (mqtt.clone(), topic.to_string());
         Box::pin(async move {
-            match gateway.cluster.topic(&topic).await {
-                Ok(route) if route.list.is_none() && route.is_writable_on(gateway.mqtt.home.name()) => {
-                    Ok(false)
-                }
+            match mqtt.gateway.cluster.topic(&topic).await {
+                Ok(route) if route.list.is_none() && route.is_writable_on(mqtt.home.name()) => Ok(false),
                 // A route also lacks a broker group that is down, and with a list it does not show the settings.
-                Ok(_) => is_missing_at_home(&gateway, &topic).await,
+                Ok(_) => is_missing_at_home(&mqtt, &topic).await,
                 Err(error) if error.code == Code::TopicNotFound => Ok(false),
                 Err(error) => Err(error),
             }
@@ -85,11 +83,13 @@ pub async fn store(peer: &Peer, copies: Vec<Copy>) -> Result<(), Rejection> {
     Ok(())
 }
 
-async fn is_missing_at_home(gateway: &Gateway, topic: &str) -> Result<bool, ResponseError> {
+async fn is_missing_at_home(mqtt: &Mqtt, topic: &str) -> Result<bool, ResponseError> {
     let fields = Fields(&[("topic", topic)]);
-    let (request, deadline) =
-        (Request::new(RequestCode::GET_TOPIC_CONFIG, &fields), Instant::now() + gateway.config.send_timeout);
-    match gateway.cluster.call_with_retry(gateway.mqtt.home.name(), request, deadline).await {
+    let (request, deadline) = (
+        Request::new(RequestCode::GET_TOPIC_CONFIG, &fields),
+        Instant::now() + mqtt.gateway.config.send_timeout,
+    );
+    match mqtt.gateway.cluster.call_with_retry(mqtt.home.name(), request, deadline).await {
         Err(error) if error.code != Code::ProxyTimeout => Ok(true),
         response => {
             Ok(only_stores_list(&TopicConfig::decode(&response?.body).map_err(ResponseError::internal)?))

@@ -21,6 +21,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
+use super::Mqtt;
 use super::reason::{Reason, Rejection};
 use crate::state::Gateway;
 
@@ -76,7 +77,7 @@ struct Link {
 
 /// A client's connection as the home group knows it. Dropping it ends the connection there, without a will.
 pub struct Attachment<'a> {
-    gateway: &'a Gateway,
+    mqtt: &'a Mqtt,
     number: u64,
     link: Arc<Link>,
 }
@@ -88,11 +89,11 @@ impl Round {
 }
 
 impl<'a> Attachment<'a> {
-    pub fn new(gateway: &'a Gateway) -> Attachment<'a> {
-        let (home, link) = (&gateway.mqtt.home, Arc::<Link>::default());
+    pub fn new(mqtt: &'a Mqtt) -> Attachment<'a> {
+        let (home, link) = (&mqtt.home, Arc::<Link>::default());
         let number = home.last_number.fetch_add(1, Relaxed) + 1;
         home.connections.lock().insert(number, link.clone());
-        Attachment { gateway, number, link }
+        Attachment { mqtt, number, link }
     }
 
     pub fn push(&self, round: &mut Round, action: Action) {
@@ -105,7 +106,7 @@ impl<'a> Attachment<'a> {
         if round.count == 0 {
             return Ok(Vec::new());
         }
-        self.wait(self.gateway.mqtt.home.submit(round, Some(self.link.clone()))).await
+        self.wait(self.mqtt.home.submit(round, Some(self.link.clone()))).await
     }
 
     /// Writes a round whose entries have no other verdict than success and the end of the connection.
@@ -124,7 +125,7 @@ impl<'a> Attachment<'a> {
         expiry_s: Option<u32>,
     ) -> Result<(), Rejection> {
         self.push(&mut round, Action::Disconnect { publish_will, expiry_s });
-        let verdicts = self.gateway.mqtt.home.submit(round, None);
+        let verdicts = self.mqtt.home.submit(round, None);
         self.link.is_closed.store(true, Relaxed);
         self.wait(verdicts).await.map(drop)
     }
@@ -139,9 +140,9 @@ impl<'a> Attachment<'a> {
     }
 
     async fn wait(&self, verdicts: oneshot::Receiver<Vec<Verdict>>) -> Result<Vec<Verdict>, Rejection> {
-        let result = timeout(self.gateway.config.send_timeout, verdicts).await;
+        let result = timeout(self.mqtt.gateway.config.send_timeout, verdicts).await;
         result.ok().and_then(Result::ok).ok_or_else(|| {
-            let problem = self.gateway.mqtt.home.problem.lock();
+            let problem = self.mqtt.home.problem.lock();
             Reason::UNAVAILABLE.error(format_args!("the home group has not confirmed a write: {problem}"))
         })
     }
@@ -149,7 +150,7 @@ impl<'a> Attachment<'a> {
 
 impl Drop for Attachment<'_> {
     fn drop(&mut self) {
-        let home = &self.gateway.mqtt.home;
+        let home = &self.mqtt.home;
         home.connections.lock().remove(&self.number);
         let is_open = {
             let _no_write_begins = home.waiting.lock();
@@ -250,8 +251,8 @@ impl Link {
 }
 
 /// Writes what connections submit. Runs until the gateway has stopped.
-pub async fn run_writer(gateway: Arc<Gateway>) {
-    let (home, config) = (&gateway.mqtt.home, &gateway.config);
+pub async fn run_writer(mqtt: Arc<Mqtt>) {
+    let (home, config) = (&mqtt.home, &mqtt.gateway.config);
     let limits = Limits {
         sessions: config.mqtt_max_sessions,
         session_bytes: config.mqtt_max_session_bytes,
@@ -263,7 +264,7 @@ pub async fn run_writer(gateway: Arc<Gateway>) {
             home.has_work.notified().await;
         }
         if home.name.get().is_none() {
-            match find(&gateway).await {
+            match find(&mqtt.gateway).await {
                 Ok(name) => info!(broker = &**home.name.get_or_init(|| name.into()), "MQTT home group"),
                 Err(error) => {
                     home.set_problem(error.message);
@@ -275,7 +276,7 @@ pub async fn run_writer(gateway: Arc<Gateway>) {
         let lease_ms = config.mqtt_lease.as_millis() as u32;
         let mut header = WriteHeader { gateway: rand::random(), number: 1, lease_ms, limits };
         // The first write has no entries, so it can be repeated even after the lease has expired.
-        write(&gateway, header, &[]).await;
+        write(&mqtt, header, &[]).await;
         header.number += 1;
         home.registration.send_replace(Some(header.gateway));
         while home.registration.borrow().is_some() {
@@ -287,7 +288,7 @@ pub async fn run_writer(gateway: Arc<Gateway>) {
                 continue;
             }
             drop(timeout(SUBSCRIBE_WAIT, home.subscribing.write()).await);
-            if let Some(verdicts) = write(&gateway, header, &batch).await {
+            if let Some(verdicts) = write(&mqtt, header, &batch).await {
                 header.number += 1;
                 if verdicts.first() == Some(&Verdict::LeaseExpired) {
                     home.on_lease_expired(header.gateway);
@@ -318,8 +319,8 @@ fn distribute(batch: Vec<Submission>, verdicts: Vec<Verdict>) {
 }
 
 /// Repeats a write until it succeeds. Returns `None` if it is too large to be sent.
-async fn write(gateway: &Gateway, header: WriteHeader, batch: &[Submission]) -> Option<Vec<Verdict>> {
-    let (home, cluster) = (&gateway.mqtt.home, &gateway.cluster);
+async fn write(mqtt: &Mqtt, header: WriteHeader, batch: &[Submission]) -> Option<Vec<Verdict>> {
+    let (home, cluster) = (&mqtt.home, &mqtt.gateway.cluster);
     let count: usize = batch.iter().map(|submission| submission.round.count).sum();
     let mut body = (header, count as u32).to_bytes();
     batch.iter().for_each(|submission| body.extend_from_slice(&submission.round.bytes));

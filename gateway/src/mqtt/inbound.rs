@@ -203,7 +203,9 @@ async fn store(session: &Session<'_>, waiting: Vec<Waiting>) -> Result<Vec<Outco
         permits.extend(_permit);
         let (ack, action) = match request {
             Request::Publish { ack, message: Ok(message) } => {
-                copies.extend(elsewhere::copy_of(peer, &message).await?.map(|copy| (outcomes.len(), copy)));
+                copies.extend(
+                    elsewhere::copy_of(session.mqtt, &message).await?.map(|copy| (outcomes.len(), copy)),
+                );
                 let packet_id = ack.filter(|(ack, _)| *ack == Ack::Receive).map(|(_, id)| id);
                 (ack, Ok(Action::Publish { message, packet_id }))
             }

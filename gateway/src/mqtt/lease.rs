@@ -11,8 +11,7 @@ use protocol::mqtt::{Lease, LeaseResult};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::{home, shared};
-use crate::state::Gateway;
+use super::{Mqtt, home, shared};
 
 /// How many times the lease is renewed within its duration.
 const RENEWALS: u32 = 5;
@@ -20,16 +19,16 @@ const MAX_WAIT: Duration = Duration::from_secs(2);
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// Runs until the gateway has stopped.
-pub async fn run(gateway: Arc<Gateway>) {
-    let (home, mut deletions) = (&gateway.mqtt.home, JoinSet::new());
-    let wait = (gateway.config.mqtt_lease / RENEWALS).min(MAX_WAIT);
+pub async fn run(mqtt: Arc<Mqtt>) {
+    let (home, mut deletions) = (&mqtt.home, JoinSet::new());
+    let wait = (mqtt.gateway.config.mqtt_lease / RENEWALS).min(MAX_WAIT);
     // A request that is lost must not use up the lease.
     let timeout = wait + (2 * wait).min(CALL_TIMEOUT);
     let mut registration = home.registration.subscribe();
     while let Some(id) = registration.wait_for(Option::is_some).await.ok().and_then(|id| *id) {
         let request = Lease { gateway: id, wait_ms: wait.as_millis() as u32 }.to_bytes();
         match home::call_for::<LeaseResult>(
-            &gateway.cluster,
+            &mqtt.gateway.cluster,
             home.name(),
             RequestCode::MQTT_LEASE,
             &request,
@@ -42,7 +41,7 @@ pub async fn run(gateway: Arc<Gateway>) {
                 home.evict(&result.evicted);
                 deletions.try_join_next();
                 if deletions.is_empty() && !result.unused_shares.is_empty() {
-                    deletions.spawn(shared::delete_groups(gateway.clone(), result.unused_shares));
+                    deletions.spawn(shared::delete_groups(mqtt.clone(), result.unused_shares));
                 }
             }
             Err(_) => sleep(ERROR_PAUSE).await,

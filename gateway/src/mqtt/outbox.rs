@@ -14,10 +14,10 @@ use protocol::mqtt::Location;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::Mqtt;
 use super::mapping::Content;
 use super::popped::Popped;
 use crate::Protocol;
-use crate::state::Gateway;
 
 /// A subscriber that lags by less than this is not considered slow, however large the burst.
 pub const LAG_GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -77,7 +77,7 @@ struct Queue {
 impl Message {
     /// Builds the message of a record, which is given with its bytes, for some number of deliveries. Reports a damaged one.
     pub fn read(
-        gateway: &Gateway,
+        mqtt: &Mqtt,
         broker: &Arc<str>,
         (record, bytes): (&Record<'_>, &[u8]),
         (name, is_repeat): (&str, bool),
@@ -87,11 +87,11 @@ impl Message {
         let Some(payload) = payload(record, bytes) else {
             let details =
                 format_args!("to deliver the damaged message at offset {} of {broker}", location.offset);
-            gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
+            mqtt.gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
             return None;
         };
         let content = Content::new(name, record.properties, payload, is_repeat);
-        let _permit = gateway.mqtt.queued.force_acquire(content.size() + deliveries * size_of::<Delivery>());
+        let _permit = mqtt.queued.force_acquire(content.size() + deliveries * size_of::<Delivery>());
         Some(Arc::new(Message {
             content,
             broker: broker.clone(),

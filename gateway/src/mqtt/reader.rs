@@ -20,12 +20,11 @@ use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::home;
 use super::hub::{Pass, Priority};
 use super::outbox::Message;
 use super::reason::Rejection;
+use super::{Mqtt, home};
 use crate::Protocol;
-use crate::state::Gateway;
 
 /// How long the live reader waits for a record. A topic that is created meanwhile is read from the next request on.
 const LONG_POLL: Duration = Duration::from_secs(1);
@@ -40,7 +39,7 @@ const ERROR_PAUSE: Duration = Duration::from_millis(100);
 const AVOID_TIME: Duration = Duration::from_secs(1);
 
 struct Reader {
-    gateway: Arc<Gateway>,
+    mqtt: Arc<Mqtt>,
     broker: Arc<str>,
     group: usize,
     changed: Arc<Notify>,
@@ -49,14 +48,14 @@ struct Reader {
 }
 
 /// Runs the readers of all broker groups, including those added later, until the gateway has stopped.
-pub async fn run_all(gateway: Arc<Gateway>) {
-    let mut changes = gateway.cluster.changes.subscribe();
+pub async fn run_all(mqtt: Arc<Mqtt>) {
+    let mut changes = mqtt.gateway.cluster.changes.subscribe();
     let mut readers = Tasks::default();
     loop {
-        for (name, _) in gateway.cluster.masters() {
-            let Some((group, changed)) = gateway.mqtt.hub.lock().add_group(&name) else { continue };
+        for (name, _) in mqtt.gateway.cluster.masters() {
+            let Some((group, changed)) = mqtt.hub.lock().add_group(&name) else { continue };
             let reader = Arc::new(Reader {
-                gateway: gateway.clone(),
+                mqtt: mqtt.clone(),
                 broker: name.into(),
                 group,
                 changed,
@@ -73,14 +72,14 @@ pub async fn run_all(gateway: Arc<Gateway>) {
 }
 
 /// Returns the current end of every broker group's log. Only the home group must respond.
-pub async fn ends(gateway: &Gateway) -> Result<Positions, Rejection> {
+pub async fn ends(mqtt: &Mqtt) -> Result<Positions, Rejection> {
     // Rounded, so that subscribers share their lookups by time.
     let since_ms = (now_ms() / 1000) * 1000 - CLOCK_SKEW_MS;
-    let home = gateway.mqtt.home.name();
-    let masters = gateway.cluster.masters();
+    let home = mqtt.home.name();
+    let masters = mqtt.gateway.cluster.masters();
 
     let request = Read::without_topics(ReadFrom::End);
-    let end = async |broker: &str, time| match read_log(gateway, broker, &request, time).await? {
+    let end = async |broker: &str, time| match read_log(mqtt, broker, &request, time).await? {
         // Most logs have no truncation, and an entry for that would only enlarge every subscription.
         (ReadResult::Records { next, .. }, truncations) => {
             Ok((next, Some(truncations).filter(|it| it.last_ms() > 0)))
@@ -90,11 +89,10 @@ pub async fn ends(gateway: &Gateway) -> Result<Positions, Rejection> {
     let others = masters.iter().filter(|(name, _)| **name != **home).map(async |(name, master)| {
         let read = async { if master.is_avoided() { None } else { end(name, CALL_TIMEOUT).await.ok() } };
         let end = timeout(HEDGE_DELAY, read).await.ok().flatten();
-        let last_known =
-            || gateway.mqtt.hub.lock().live_offset(name).map(|(offset, known)| (offset, Some(known)));
+        let last_known = || mqtt.hub.lock().live_offset(name).map(|(offset, known)| (offset, Some(known)));
         Some((name.clone(), end.or_else(last_known)?))
     });
-    let (at_home, others) = tokio::join!(end(home, gateway.config.send_timeout), join_all(others));
+    let (at_home, others) = tokio::join!(end(home, mqtt.gateway.config.send_timeout), join_all(others));
 
     let at_home = (home.to_string(), at_home.map_err(Rejection::unavailable)?);
     let mut ends = Positions { offsets: Vec::with_capacity(masters.len()), since_ms };
@@ -109,32 +107,32 @@ pub async fn ends(gateway: &Gateway) -> Result<Positions, Rejection> {
 
 /// Sends a read to a master. The hub learns of the log's truncations before the caller can use any offset of the result.
 async fn read_log(
-    gateway: &Gateway,
+    mqtt: &Mqtt,
     broker: &str,
     read: &Read,
     time: Duration,
 ) -> Result<(ReadResult, Truncations)> {
     let request = Request { body: &read.to_bytes(), ..Request::new(RequestCode::MQTT_READ, &NoFields) };
-    let response = gateway.cluster.call_with_retry(broker, request, Instant::now() + time).await?;
+    let response = mqtt.gateway.cluster.call_with_retry(broker, request, Instant::now() + time).await?;
 
     let field = response.field(Truncations::FIELD);
     let truncations = Truncations::parse(field.as_deref())
         .ok_or_else(|| ResponseError::internal("the field truncations is malformed"))?;
     if field.is_some() {
-        gateway.mqtt.hub.lock().apply_truncations(broker, &truncations);
+        mqtt.hub.lock().apply_truncations(broker, &truncations);
     }
     Ok((home::decode(&response.body)?, truncations))
 }
 
 /// Moves the offsets that a log no longer reaches back to `ends`, for a master that reports no truncation. They would
 /// skip the messages that get those offsets next. The home group's log is always as new as the sessions that it stores.
-pub async fn clamp(gateway: &Gateway, mut all: Vec<&mut Positions>, ends: &Positions) {
-    for (broker, end) in ends.brokers().filter(|(name, _)| **name != **gateway.mqtt.home.name()) {
+pub async fn clamp(mqtt: &Mqtt, mut all: Vec<&mut Positions>, ends: &Positions) {
+    for (broker, end) in ends.brokers().filter(|(name, _)| **name != **mqtt.home.name()) {
         let furthest = all.iter().filter_map(|positions| positions.offset(broker)).max();
         let Some(offset) = furthest.filter(|offset| offset > end) else { continue };
         // An end can also be outdated, or not yet confirmed by a new master.
         let request = Read::without_topics(ReadFrom::Offset { offset });
-        if let Ok((ReadResult::Truncated, _)) = read_log(gateway, broker, &request, HEDGE_DELAY).await {
+        if let Ok((ReadResult::Truncated, _)) = read_log(mqtt, broker, &request, HEDGE_DELAY).await {
             let ahead = all.iter_mut().filter(|positions| positions.offset(broker) > Some(*end));
             ahead.for_each(|positions| positions.set(broker, *end));
         }
@@ -143,7 +141,7 @@ pub async fn clamp(gateway: &Gateway, mut all: Vec<&mut Positions>, ends: &Posit
 
 impl Reader {
     async fn run_live(self: Arc<Self>) {
-        let (hub, mut may_wait, mut complete_ms) = (&self.gateway.mqtt.hub, true, now_ms());
+        let (hub, mut may_wait, mut complete_ms) = (&self.mqtt.hub, true, now_ms());
         loop {
             let mut changed = pin!(self.changed.notified());
             let wait = if may_wait { LONG_POLL } else { Duration::ZERO };
@@ -194,24 +192,24 @@ impl Reader {
         let (mut taken, now) = (self.taken.lock(), Instant::now());
         taken.retain(|(_, until)| until.is_none_or(|until| now < until));
         let is_taken = |from| taken.iter().any(|(taken, _)| *taken == from);
-        let (pass, read) = self.gateway.mqtt.hub.lock().begin_catch_up(self.group, priority, is_taken)?;
+        let (pass, read) = self.mqtt.hub.lock().begin_catch_up(self.group, priority, is_taken)?;
         taken.push((pass.from, None));
         Some((pass, read))
     }
 
     async fn request(&self, read: &Read) -> Result<ReadResult> {
-        let cluster = &self.gateway.cluster;
+        let cluster = &self.mqtt.gateway.cluster;
         // A broker group that was removed is not asked, because every failure makes the gateway poll the name servers.
         while cluster.master(&self.broker).is_none() {
             sleep(LONG_POLL).await;
         }
-        let (result, _) = read_log(&self.gateway, &self.broker, read, LONG_POLL + 2 * CALL_TIMEOUT).await?;
+        let (result, _) = read_log(&self.mqtt, &self.broker, read, LONG_POLL + 2 * CALL_TIMEOUT).await?;
         Ok(result)
     }
 
     /// Returns false after a failure. `complete_ms` is when the log last had everything up to the read's offset.
     async fn on_response(&self, pass: &Pass, response: Result<ReadResult>, complete_ms: i64) -> bool {
-        let hub = &self.gateway.mqtt.hub;
+        let hub = &self.mqtt.hub;
         if response.is_ok() && hub.lock().is_void(pass) {
             return true;
         }
@@ -240,7 +238,7 @@ impl Reader {
     }
 
     async fn deliver(&self, pass: &Pass, first: u64, next: u64, mut records: &[u8]) -> Result<()> {
-        let mqtt = &self.gateway.mqtt;
+        let mqtt = &self.mqtt;
         let mut from = {
             let mut hub = mqtt.hub.lock();
             hub.on_response(pass, true);
@@ -273,21 +271,20 @@ impl Reader {
         next: u64,
         mut records: &'r [u8],
     ) -> Result<(u64, &'r [u8])> {
-        let (gateway, mut deliveries) = (&self.gateway, 0);
-        let mut hub = gateway.mqtt.hub.lock();
+        let (mqtt, mut deliveries) = (&self.mqtt, 0);
+        let mut hub = mqtt.hub.lock();
         let reached = loop {
             if records.is_empty() {
                 break next;
             }
             let record = record_at(records, 0)?;
-            if deliveries >= DELIVERIES_PER_LOCK || gateway.mqtt.is_full() {
+            if deliveries >= DELIVERIES_PER_LOCK || mqtt.is_full() {
                 break record.physical_offset as u64;
             }
             let (bytes, rest) = records.split_at(record.total_size);
-            deliveries +=
-                hub.deliver((pass, from), &record, gateway.mqtt.backlog_limit(), |envelope, count| {
-                    Message::read(gateway, &self.broker, (&record, bytes), (envelope.name, false), count)
-                });
+            deliveries += hub.deliver((pass, from), &record, mqtt.backlog_limit(), |envelope, count| {
+                Message::read(mqtt, &self.broker, (&record, bytes), (envelope.name, false), count)
+            });
             records = rest;
         };
         hub.advance(pass, from, reached);
@@ -296,6 +293,6 @@ impl Reader {
 
     fn report(&self, reason: &'static str, problem: &str) {
         let details = format_args!("a read for MQTT subscribers at {}: {problem}", self.broker);
-        self.gateway.counters(Protocol::Mqtt).record_rejection(reason, details);
+        self.mqtt.gateway.counters(Protocol::Mqtt).record_rejection(reason, details);
     }
 }

@@ -7,10 +7,10 @@ use frontend::budget::Permit;
 use frontend::throttle::Throttle;
 use protocol::mqtt::{SessionKey, Will};
 
-use super::elsewhere;
 use super::encode::Encoder;
 use super::home::{Attachment, Round};
 use super::reason::Rejection;
+use super::{Mqtt, elsewhere};
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;
@@ -19,6 +19,7 @@ pub const MAX_CLIENT_ID: usize = 256;
 
 /// The parameters negotiated with a client.
 pub struct Session<'a> {
+    pub mqtt: &'a Arc<Mqtt>,
     pub client_id: Arc<str>,
     pub is_id_assigned: bool,
     pub attachment: Attachment<'a>,
@@ -82,7 +83,7 @@ impl Session<'_> {
         if let Some(Will { message, .. }) = will.filter(|_| is_closed).filter(is_immediate) {
             let peer = &self.login.peer;
             let copy = async {
-                elsewhere::store(peer, Vec::from_iter(elsewhere::copy_of(peer, message).await?)).await
+                elsewhere::store(peer, Vec::from_iter(elsewhere::copy_of(self.mqtt, message).await?)).await
             };
             copy.await.unwrap_or_else(report);
         }

@@ -24,15 +24,14 @@ use remoting::Response;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::home;
 use super::mapping::Envelope;
 use super::outbox::{Delivery, Message, Outbox, Source};
 use super::popped::{Load, Popped, RETRY_DELAY};
 use super::reader::CLOCK_SKEW_MS;
 use super::session::Session;
+use super::{Mqtt, home};
 use crate::Protocol;
 use crate::in_flight::{InFlightGuard, Location};
-use crate::state::Gateway;
 
 /// A pop cannot be cancelled. It must end before the home group has the consumer group deleted, or it would create the
 /// group again.
@@ -46,7 +45,7 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Member(watch::Sender<Load>);
 
 struct Readers {
-    gateway: Arc<Gateway>,
+    mqtt: Arc<Mqtt>,
     bytes: Arc<Budget>,
     outbox: Arc<Outbox>,
     subscription: Arc<Subscription>,
@@ -65,7 +64,7 @@ impl Member {
         let (share, peer, load) =
             (*subscription.share.clone()?, &session.login.peer, watch::Sender::default());
         let readers = Readers {
-            gateway: peer.gateway.clone(),
+            mqtt: session.mqtt.clone(),
             bytes: peer.bytes.clone(),
             outbox: outbox.clone(),
             subscription: subscription.clone(),
@@ -106,7 +105,7 @@ impl Readers {
 
     /// Returns the broker groups and topics that have messages for the filter.
     async fn sources(&self) -> Vec<(String, String)> {
-        let (cluster, home) = (&self.gateway.cluster, self.gateway.mqtt.home.name());
+        let (cluster, home) = (&self.mqtt.gateway.cluster, self.mqtt.home.name());
         let mut sources = vec![(home.to_string(), DEFAULT_TOPIC.to_owned())];
         if has_root_wildcard(self.filter()) {
             let status = home::call::<Status>(cluster, home, RequestCode::MQTT_STATUS, &[]).await;
@@ -129,7 +128,7 @@ impl Readers {
                 load.wait_for(|load| load.has_left || load.popped < self.window).await.ok().map(|load| *load);
             let Some(Load { popped, has_left: false }) = ready else { return };
             let earliest = Instant::now() + RETRY_DELAY;
-            let result = if self.gateway.mqtt.is_full() {
+            let result = if self.mqtt.is_full() {
                 Ok(false)
             } else if is_started {
                 self.pop(&broker, &topic, (self.window - popped).min(POP_MESSAGES)).await
@@ -173,7 +172,7 @@ impl Readers {
             topic: topic.into(),
             queue_id: -1,
             max_msg_nums: max_messages as i32,
-            invisible_time: self.gateway.config.amqp_invisible_time.as_millis() as i64,
+            invisible_time: self.mqtt.gateway.config.amqp_invisible_time.as_millis() as i64,
             poll_time: LONG_POLL.as_millis() as i64,
             born_time: now_ms(),
             init_mode: POP_FROM_FIRST,
@@ -183,8 +182,12 @@ impl Readers {
             attempt_id: None,
         };
         let request = Request::new(RequestCode::POP_MESSAGE, &pop).charged_to(self.bytes.caller());
-        let response =
-            self.gateway.cluster.attempt(broker, request, Instant::now() + LONG_POLL + CALL_TIMEOUT).await?;
+        let response = self
+            .mqtt
+            .gateway
+            .cluster
+            .attempt(broker, request, Instant::now() + LONG_POLL + CALL_TIMEOUT)
+            .await?;
         match response.code {
             ResponseCode::SUCCESS => {
                 self.on_popped(broker, topic, &response).map(|()| !response.body.is_empty())
@@ -215,7 +218,7 @@ impl Readers {
                 lite_topic: None,
                 receipt: OwnedReceipt::of(receipt),
             };
-            let guard = InFlightGuard::new(&self.gateway, &self.bytes, message, location, None);
+            let guard = InFlightGuard::new(&self.mqtt.gateway, &self.bytes, message, location, None);
             let popped = Box::new(Popped::new(guard, &self.load));
             let envelope = Envelope::read(topic, record.properties);
             // A consumer group can start a little before the requested time.
@@ -227,7 +230,7 @@ impl Readers {
                 continue;
             }
             let is_repeat = receipt.handle.source != pop::Source::Topic;
-            match Message::read(&self.gateway, broker, (&record, bytes), (envelope.name, is_repeat), 1) {
+            match Message::read(&self.mqtt, broker, (&record, bytes), (envelope.name, is_repeat), 1) {
                 _ if self.load.borrow().has_left => {}
                 Some(message) => self.outbox.push(Delivery {
                     message,
@@ -244,7 +247,7 @@ impl Readers {
 
     /// Returns when the subscription began, by a broker group's clock.
     fn since_ms(&self, broker: &str) -> i64 {
-        self.share.since_ms - if *broker == **self.gateway.mqtt.home.name() { 0 } else { CLOCK_SKEW_MS }
+        self.share.since_ms - if *broker == **self.mqtt.home.name() { 0 } else { CLOCK_SKEW_MS }
     }
 
     async fn on_error(&self, broker: &str, topic: &str, error: &ResponseError) {
@@ -253,25 +256,31 @@ impl Readers {
         }
         let details =
             format!("to read {topic} at {broker} for {}: {}", self.subscription.filter, error.message);
-        self.gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
+        self.mqtt.gateway.counters(Protocol::Mqtt).record_rejection("unreadable", details);
         sleep(DISCOVERY_INTERVAL).await;
     }
 
     async fn call(&self, broker: &str, request: Request<'_>) -> Result<()> {
         let request = request.charged_to(self.bytes.caller());
-        self.gateway.cluster.call_with_retry(broker, request, Instant::now() + CALL_TIMEOUT).await.map(drop)
+        self.mqtt
+            .gateway
+            .cluster
+            .call_with_retry(broker, request, Instant::now() + CALL_TIMEOUT)
+            .await
+            .map(drop)
     }
 }
 
 /// Deletes the consumer groups of shared subscriptions that no session has, with their retries. Dead letters stay. If a
 /// broker group fails, the home group asks again.
-pub async fn delete_groups(gateway: Arc<Gateway>, groups: Vec<String>) {
+pub async fn delete_groups(mqtt: Arc<Mqtt>, groups: Vec<String>) {
     for group in groups {
         let retries = retry_topic(&group);
         let fields = Fields(&[("groupName", &group), ("cleanOffset", "true"), ("topic", &retries)]);
-        for (broker, _) in gateway.cluster.masters() {
+        for (broker, _) in mqtt.gateway.cluster.masters() {
             for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
-                if gateway
+                if mqtt
+                    .gateway
                     .cluster
                     .call_with_retry(&broker, Request::new(code, &fields), Instant::now() + CALL_TIMEOUT)
                     .await
@@ -281,6 +290,6 @@ pub async fn delete_groups(gateway: Arc<Gateway>, groups: Vec<String>) {
                 }
             }
         }
-        gateway.mqtt.home.write_unattached(Action::ForgetShare { group });
+        mqtt.home.write_unattached(Action::ForgetShare { group });
     }
 }

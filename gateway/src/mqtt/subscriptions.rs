@@ -68,7 +68,7 @@ impl<'a> Subscriptions<'a> {
     ) -> Result<(), Rejection> {
         let permits: Vec<_> =
             stored.iter().map(|subscription| self.reserve(&subscription.filter)).collect::<Result<_, _>>()?;
-        let (mut state, mut hub) = (self.state.lock(), self.session.gateway().mqtt.hub.lock());
+        let (mut state, mut hub) = (self.state.lock(), self.session.mqtt.hub.lock());
         // Under one lock, or a read could move the cursors before the filters are there.
         let id = *state.id.insert(hub.add_subscriber(self.outbox.clone(), positions, Some(ends)));
         for (subscription, permit) in stored.into_iter().zip(permits) {
@@ -113,8 +113,8 @@ impl<'a> Subscriptions<'a> {
             "a shared subscription cannot have No Local"
         );
         let mut granted = Granted::default();
-        let mut delay = Some(self.session.gateway().mqtt.home.delay_writes().await);
-        let ends = match reader::ends(self.session.gateway()).await {
+        let mut delay = Some(self.session.mqtt.home.delay_writes().await);
+        let ends = match reader::ends(self.session.mqtt).await {
             Ok(ends) => ends,
             Err(rejection) => {
                 return Ok(Granted { qos: vec![Err(rejection); request.topics.len()], ..granted });
@@ -152,19 +152,19 @@ impl<'a> Subscriptions<'a> {
 
     /// Returns the positions before which the connection has taken every delivery, if it has subscribed.
     pub fn positions(&self) -> Option<Positions> {
-        self.state.lock().id.map(|id| self.session.gateway().mqtt.hub.lock().positions(id))
+        self.state.lock().id.map(|id| self.session.mqtt.hub.lock().positions(id))
     }
 
     /// Continues to read, if the subscriber has waited for its outbox to drain.
     pub fn resume_if_drained(&self) {
         if self.outbox.take_drained() {
-            self.state.lock().id.inspect(|id| self.session.gateway().mqtt.hub.lock().resume(*id));
+            self.state.lock().id.inspect(|id| self.session.mqtt.hub.lock().resume(*id));
         }
     }
 
     /// Frees the memory of the outbox. Its deliveries are read again later.
     pub fn rewind(&self) {
-        self.state.lock().id.inspect(|id| self.session.gateway().mqtt.hub.lock().rewind(*id));
+        self.state.lock().id.inspect(|id| self.session.mqtt.hub.lock().rewind(*id));
     }
 
     /// Removes all subscriptions from the gateway.
@@ -172,7 +172,7 @@ impl<'a> Subscriptions<'a> {
         let State { id, active } = std::mem::take(&mut *self.state.lock());
         self.session.login.peer.counters().subscriptions.fetch_sub(active.len() as u64, Relaxed);
         if let Some(id) = id {
-            let mut hub = self.session.gateway().mqtt.hub.lock();
+            let mut hub = self.session.mqtt.hub.lock();
             active
                 .keys()
                 .filter(|filter| split_share(filter).is_none())
@@ -258,10 +258,10 @@ impl<'a> Subscriptions<'a> {
             None => (self.reserve(filter)?, None),
         };
         self.session.login.peer.counters().subscriptions.fetch_sub(u64::from(!is_new), Relaxed);
-        let mut hub = gateway.mqtt.hub.lock();
+        let mut hub = self.session.mqtt.hub.lock();
         let id = *state.id.get_or_insert_with(|| hub.add_subscriber(self.outbox.clone(), ends.clone(), None));
         let now = hub.later_of(id, ends.clone());
-        let before = now.offset(gateway.mqtt.home.name());
+        let before = now.offset(self.session.mqtt.home.name());
         let subscription = Arc::new(Subscription {
             filter: filter.to_owned(),
             qos: (options.max_qos as u8).min(if is_shared { 1 } else { 2 }),
@@ -294,7 +294,7 @@ impl<'a> Subscriptions<'a> {
         let mut state = self.state.lock();
         let Some((_, id)) = state.active.remove(filter).zip(state.id) else { return false };
         if split_share(filter).is_none() {
-            self.session.gateway().mqtt.hub.lock().unsubscribe(id, filter);
+            self.session.mqtt.hub.lock().unsubscribe(id, filter);
         }
         self.session.login.peer.counters().subscriptions.fetch_sub(1, Relaxed);
         true
@@ -313,7 +313,7 @@ impl<'a> Subscriptions<'a> {
     fn reserve(&self, filter: &str) -> Result<Permit, Rejection> {
         let readers = split_share(filter).map_or(0, |_| SHARED_BYTES);
         let size = 3 * filter.len() + LEVEL_BYTES * filter.split('/').count() + readers;
-        Ok(self.session.login.peer.share(&self.session.gateway().mqtt.filter_bytes).try_acquire(size)?)
+        Ok(self.session.login.peer.share(&self.session.mqtt.filter_bytes).try_acquire(size)?)
     }
 }
 
