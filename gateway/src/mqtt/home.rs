@@ -16,6 +16,7 @@ use protocol::binary::Binary;
 use protocol::codes::RequestCode;
 use protocol::mqtt::{Action, Entry, Limits, MAX_ENTRIES, Status, Verdict, WriteHeader};
 use protocol::requests::NoFields;
+use remoting::Response;
 use tokio::sync::{Notify, RwLock, RwLockReadGuard, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
@@ -391,8 +392,19 @@ pub async fn call_for<T: Binary>(
     body: &[u8],
     time: Duration,
 ) -> Result<T> {
-    let (request, deadline) = (Request { body, ..Request::new(code, &NoFields) }, Instant::now() + time);
-    decode(&cluster.call_with_retry(broker, request, deadline).await?.body)
+    decode(&query(cluster, broker, code, body, time).await?.body)
+}
+
+/// Like [`call_for`], but returns the whole response.
+pub async fn query(
+    cluster: &Cluster,
+    broker: &str,
+    code: RequestCode,
+    body: &[u8],
+    time: Duration,
+) -> Result<Response> {
+    let request = Request { body, ..Request::new(code, &NoFields) };
+    cluster.call_with_retry(broker, request, Instant::now() + time).await
 }
 
 pub fn decode<T: Binary>(body: &[u8]) -> Result<T> {

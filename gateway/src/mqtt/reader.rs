@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::tasks::Tasks;
-use frontend::cluster::server::Request;
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::now_ms;
@@ -15,7 +14,6 @@ use parking_lot::Mutex;
 use protocol::binary::Binary;
 use protocol::codes::RequestCode;
 use protocol::mqtt::{Positions, Read, ReadFrom, ReadResult, Truncations};
-use protocol::requests::NoFields;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
@@ -112,8 +110,8 @@ async fn read_log(
     read: &Read,
     time: Duration,
 ) -> Result<(ReadResult, Truncations)> {
-    let request = Request { body: &read.to_bytes(), ..Request::new(RequestCode::MQTT_READ, &NoFields) };
-    let response = mqtt.gateway.cluster.call_with_retry(broker, request, Instant::now() + time).await?;
+    let response =
+        home::query(&mqtt.gateway.cluster, broker, RequestCode::MQTT_READ, &read.to_bytes(), time).await?;
 
     let field = response.field(Truncations::FIELD);
     let truncations = Truncations::parse(field.as_deref())
