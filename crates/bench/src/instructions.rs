@@ -79,7 +79,8 @@ impl Operation {
 }
 
 fn run_load<W: Workload>(target: &Target, window: usize, requests: u64, new: impl Fn() -> W) -> Result<()> {
-    let (profile, stop) = (LoadProfile::pipelined(1, window), StopCondition::Requests(requests));
+    let profile = LoadProfile::pipelined(1, window);
+    let stop = StopCondition::Requests(requests);
     load::run(target.clone(), profile, stop, |_| new(), || Ok(()))?.ensure_no_errors().map(drop)
 }
 
@@ -125,7 +126,8 @@ impl Instructions {
             (Operation::Pop, self.per_pop, thresholds.instructions_per_pop),
         ];
         let exceeded = Vec::from_iter(counts.into_iter().filter_map(|(operation, count, threshold)| {
-            let (threshold, name) = (threshold.filter(|threshold| count > *threshold)?, operation.name());
+            let threshold = threshold.filter(|threshold| count > *threshold)?;
+            let name = operation.name();
             Some(format!("{count:.0} user instructions per {name} exceed the threshold of {threshold:.0}"))
         }));
         ensure!(exceeded.is_empty(), "{}", exceeded.join("; "));
@@ -144,7 +146,8 @@ pub fn measure(env: &Environment) -> Result<Instructions> {
     println!("\ninstructions: body=1024 conns=1 flush=async, callgrind");
     let measure = |operation: Operation| -> Result<(f64, f64)> {
         let repeats = operation.repeats();
-        let (short, long) = (count(env, operation, repeats)?, count(env, operation, 2 * repeats)?);
+        let short = count(env, operation, repeats)?;
+        let long = count(env, operation, 2 * repeats)?;
         let each = (long - short) / repeats as f64;
         println!("gantry {each:.0} user instructions per {}", operation.describe());
         Ok((each, 2.0 * short - long))

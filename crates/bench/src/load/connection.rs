@@ -81,7 +81,8 @@ impl<W: Workload> Connection<W> {
     pub(super) fn run(mut self, phase: &Phase) -> Result<LoadResult> {
         let mut out = Vec::with_capacity(READ_SIZE);
         let mut input = vec![0; READ_SIZE];
-        let (mut filled, mut decoder) = (0, Decoder::default());
+        let mut filled = 0;
+        let mut decoder = Decoder::default();
         loop {
             if phase.is_over() {
                 self.left = 0;

@@ -67,7 +67,8 @@ fn handle_requests(
     out: &mut Vec<u8>,
     pulled: &mut PullResponses,
 ) -> Result<usize> {
-    let (mut sends, mut decoders) = (Vec::new(), decoders.iter_mut());
+    let mut sends = Vec::new();
+    let mut decoders = decoders.iter_mut();
     let mut used = 0;
     loop {
         if let Some((send, length)) = request::read_binary(&input[used..]) {

@@ -67,7 +67,8 @@ impl<'a> Broker<'a> {
     /// Kills the broker and restarts it with extra environment variables. Also returns the seconds until it was ready.
     pub fn restart(mut self, env: &Environment, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
         drop(self.process);
-        let (started, mut command) = (Instant::now(), env.broker_command());
+        let started = Instant::now();
+        let mut command = env.broker_command();
         command.envs(variables.iter().copied());
         self.process = self.group.start_master(Ack::Written, command)?;
         Ok((self, started.elapsed().as_secs_f64()))
