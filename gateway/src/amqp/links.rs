@@ -27,8 +27,7 @@ use super::terminus::{
     Kind, Subscription, TemporaryRequest, Terminus, address_of, is_temporary_address, queue_group, target_of,
 };
 use super::transaction::Transaction;
-use super::{Amqp, owner};
-use super::{code, destination};
+use super::{Amqp, code, destination, owner};
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;
