@@ -156,6 +156,23 @@ impl Journal {
         if self.file.len()? > self.valid_len { self.file.set_len(self.valid_len) } else { Ok(()) }
     }
 
+    /// Stores the entries of a table that were changed in memory, and compacts the file if that is due. `live` is the
+    /// table's size and `all` its content. After a failure, `mark_unsaved` gets the keys that the next call must repeat.
+    pub fn save_changed<V: Serialize>(
+        &mut self,
+        changed: Vec<(String, Option<V>)>,
+        live: usize,
+        all: impl FnOnce() -> BTreeMap<String, V>,
+        mark_unsaved: impl FnOnce(Vec<String>),
+    ) -> io::Result<()> {
+        if let Err(e) = self.append(changed.iter().map(|(key, value)| (key.as_str(), value.as_ref()))) {
+            mark_unsaved(changed.into_iter().map(|(key, _)| key).collect());
+            return Err(e);
+        }
+
+        if self.is_stale(live) { self.rewrite(&all()) } else { Ok(()) }
+    }
+
     /// Returns whether most lines are obsolete, so that [`Journal::rewrite`] is due.
     pub fn is_stale(&self, live: usize) -> bool {
         self.lines > 2 * live + SLACK

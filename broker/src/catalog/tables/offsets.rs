@@ -285,13 +285,8 @@ impl Offsets {
             inner.look_up(dirty)
         };
 
-        let written = journal.append(changed.iter().map(|(k, v)| (k.as_str(), v.as_ref())));
-        if written.is_err() {
-            self.inner.lock().dirty.extend(changed.into_iter().map(|(k, _)| k));
-            return written;
-        }
-
-        if journal.is_stale(self.inner.lock().table.len()) { journal.rewrite(&self.all().0) } else { Ok(()) }
+        let live = self.inner.lock().table.len();
+        journal.save_changed(changed, live, || self.all().0, |keys| self.inner.lock().dirty.extend(keys))
     }
 }
 

@@ -296,14 +296,8 @@ impl Subscriptions {
             inner.look_up(dirty)
         };
 
-        let written = journal.append(changed.iter().map(|(key, value)| (key.as_str(), value.as_ref())));
-        if written.is_err() {
-            self.inner.lock().dirty.extend(changed.into_iter().map(|(key, _)| key));
-            return written;
-        }
-
         let live = self.inner.lock().table.len();
-        if journal.is_stale(live) { journal.rewrite(&self.all()) } else { Ok(()) }
+        journal.save_changed(changed, live, || self.all(), |keys| self.inner.lock().dirty.extend(keys))
     }
 
     pub(super) fn track_changes(&self) {

@@ -122,14 +122,8 @@ impl LocalOffsets {
                 .collect()
         };
 
-        let written = journal.append(changed.iter().map(|(k, v)| (k.as_str(), v.as_ref())));
-        if written.is_err() {
-            self.inner.lock().dirty.extend(changed.into_iter().map(|(k, _)| k));
-            return written;
-        }
-
         let live = self.inner.lock().table.len();
-        if journal.is_stale(live) { journal.rewrite(&self.all()) } else { Ok(()) }
+        journal.save_changed(changed, live, || self.all(), |keys| self.inner.lock().dirty.extend(keys))
     }
 }
 

@@ -1,6 +1,5 @@
-//! Access control checks that need broker state: replication connections, and delivery of half messages and replies.
-//! [`super::ownership`] checks the resources that a request does not name. The authorizer checks everything else when a
-//! frame enters [`crate::server::connection::session`].
+//! Identifies the sender of a request, and the client that a reply is for. [`super::ownership`] checks the resources that a
+//! request does not name. The authorizer checks everything else when a frame enters [`crate::server::connection::session`].
 //!
 //! The inner user is the account with which the cluster's servers call each other.
 

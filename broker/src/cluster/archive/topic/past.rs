@@ -19,6 +19,7 @@ use protocol::names::METADATA_TOPIC;
 use tracing::warn;
 
 use super::gaps::Gaps;
+use super::source::find_timeline;
 use super::source::{Each, Source, expired, records};
 use super::{Failure, Job, view};
 use crate::base::clock::now_ms;
@@ -233,7 +234,7 @@ impl Past {
         }
 
         let (group, state) = source.view()?;
-        let timeline = self.timeline_in(&state)?;
+        let timeline = find_timeline(&state, self.timeline)?;
         let mut gaps = Gaps::new(timeline, self.dropped_at.unwrap_or(0)..self.log.end, self.retained_ms());
         let mut on_record = |record: &Record<'_>| {
             gaps.on_message(
@@ -260,7 +261,8 @@ impl Past {
     /// Messages that the master no longer had on disk are read from packs. Before a gap, they may still be in chunks.
     fn check_packed(&self, state: &State) -> Result<(), Failure> {
         let deleted_at = self.dropped_at.unwrap_or(0);
-        let mut chunks = self.timeline_in(state)?.extents.iter().filter(|extent| extent.pack.is_none());
+        let mut chunks =
+            find_timeline(state, self.timeline)?.extents.iter().filter(|extent| extent.pack.is_none());
         let last = chunks.rfind(|chunk| chunk.from < self.log.start);
         let Some(last) = last.filter(|last| last.to > deleted_at) else { return Ok(()) };
 
@@ -268,10 +270,6 @@ impl Past {
             "the messages up to {} precede a gap in the archive and are not in packs yet; see gantry archive status and repeat the command, or choose an earlier --time",
             target::format_time(last.last_ms)
         )))
-    }
-
-    fn timeline_in<'s>(&self, state: &'s State) -> Result<&'s Timeline, Failure> {
-        state.timelines().find(|known| known.id == self.timeline).ok_or_else(expired)
     }
 
     fn retained_ms(&self) -> i64 {

@@ -4,6 +4,7 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
+use archive::state::Timeline;
 use archive::{Group, Journal, State, chunk, reader};
 use protocol::message::Record;
 
@@ -85,7 +86,7 @@ impl<'a> Source<'a> {
         while at < range.end {
             // For each extent again, because packs replace chunks while a long job runs.
             let (group, state) = self.view()?;
-            let timeline = state.timelines().find(|known| known.id == timeline).ok_or_else(expired)?;
+            let timeline = find_timeline(&state, timeline)?;
             let extent = timeline.extents.get(timeline.extents.partition_point(|extent| extent.to <= at));
             let to = extent.map_or(range.end, |extent| extent.to.min(range.end));
 
@@ -112,4 +113,9 @@ pub fn records(bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
 
 pub fn expired() -> Failure {
     Failure("that time has left the archive's window".to_owned())
+}
+
+/// Returns the timeline that a job reads. Retention may remove it while the job runs.
+pub(super) fn find_timeline(state: &State, id: u64) -> Result<&Timeline, Failure> {
+    state.timelines().find(|known| known.id == id).ok_or_else(expired)
 }
