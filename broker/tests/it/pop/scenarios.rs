@@ -315,8 +315,8 @@ fn a_group_starts_once_and_not_before_its_last_deletion() {
     };
     let hours = |fixture: &Fixture, ago_ms| age(fixture, ago_ms).map(|ms| ms / HOUR_MS);
     let (fixture, pop) = (Fixture::new(&[]), PopMessage { init_mode: POP_AFTER_START, ..request("G") });
-    let context = fixture.broker.pop_context.clone();
-    let rejected = PopRequest::from_pop(&context, &pop).unwrap().pass(&context, fixture.now);
+    let context = &fixture.broker.pop_context;
+    let rejected = PopRequest::from_pop(context, &pop).unwrap().pass(context, fixture.now);
     assert_eq!(rejected.err().map(|error| error.code), Some(ResponseCode::QUERY_NOT_FOUND));
     assert_eq!(
         [None, Some(HOUR_MS), Some(0)].map(|ago_ms| hours(&fixture, ago_ms)),

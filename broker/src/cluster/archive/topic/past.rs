@@ -20,7 +20,7 @@ use tracing::warn;
 
 use super::gaps::Gaps;
 use super::source::find_timeline;
-use super::source::{Each, Source, expired, records};
+use super::source::{Each, Source, records};
 use super::{Failure, Job, view};
 use crate::base::clock::now_ms;
 use crate::base::offsets::Queues;
