@@ -52,12 +52,12 @@ impl Arguments {
 
     fn location(&self, url: &str) -> anyhow::Result<Location> {
         // The name of a directory may have an @. Anything else with one is rejected as a URL, without being shown.
-        let is_secret = archive::url::may_have_credentials(url) && !std::path::Path::new(url).exists();
+        let is_secret = manifest::may_have_credentials(url) && !std::path::Path::new(url).exists();
         let url = if url.contains("://") || is_secret {
             url.trim().to_owned()
         } else {
             let path = std::fs::canonicalize(url).with_context(|| format!("open the archive {url}"))?;
-            archive::url::of_directory(&path)
+            manifest::archive_url::of_directory(&path)
         };
         Ok(Location {
             url,

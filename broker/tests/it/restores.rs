@@ -41,7 +41,7 @@ impl Fixture {
     }
 
     async fn start(dir: TempDir) -> Fixture {
-        let url = archive::url::of_directory(&dir.path().join("archive"));
+        let url = settings::archive_url::of_directory(&dir.path().join("archive"));
         let settings = [
             SEGMENT,
             MESSAGE,

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-use archive::url::of_directory;
 use manifest::Validated;
+use manifest::archive_url::of_directory;
 use members::Secret;
 use planner::archive::{DEFAULT_URL, SecretMount, secret_mounts};
 

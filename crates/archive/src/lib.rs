@@ -13,7 +13,7 @@
 //!
 //! `<URL>/_groups/<broker name>` marks each broker group. Objects are created once and never changed.
 //!
-//! - Storage: [`location`] opens the [`bucket`] of a [`url`]; [`codec`] compresses, encrypts and signs; [`group`] combines them
+//! - Storage: [`location`] opens the [`bucket`] of a URL; [`codec`] compresses, encrypts and signs; [`group`] combines them
 //! - Decisions, without I/O: [`claim`] (who is the primary), [`target`] (what a restore needs), [`collect`] (what is
 //!   deleted)
 //! - A master runs the [`writer`] and its [`maintenance`]; other brokers run the [`follower`]. Both use [`compare`] and
@@ -60,7 +60,6 @@ pub mod state;
 pub mod stranded;
 pub mod survey;
 pub mod target;
-pub mod url;
 pub mod verify;
 pub mod writer;
 

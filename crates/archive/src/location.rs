@@ -1,12 +1,12 @@
 //! Where an archive is, and how to access it.
 
+use settings::archive_url::Url;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::bucket::Bucket;
 use crate::bucket::directory::Directory;
 use crate::codec::Codec;
-use crate::url::Url;
 use crate::{Archive, Error, Result};
 
 /// The URL of an archive, with its credentials and keys.

@@ -62,7 +62,7 @@ pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,
 };
-pub use settings::{features, relay_ports};
+pub use settings::{archive_url, features, may_have_credentials, relay_ports};
 pub use validate::listeners::has_secure_port;
 pub use validate::update::{check_change, check_edit, volume_conflict};
 pub use validate::{Times, Validated, validate};

@@ -11,12 +11,14 @@
 //! | `reader` | conversion of key-value pairs to typed values, and the resulting errors |
 //! | `unknown` | keys that a server does not read: misspellings, and Apache RocketMQ's settings without effect |
 //! | `environment` | the environment variable of a setting |
+//! | [`archive_url`] | the syntax of an archive's URL |
 //! | [`relay_ports`] | the port of a relay that stands for each broker |
 //! | `reference` | the generated page `docs/reference/settings.md` |
 //!
 //! This crate does no I/O. Files, environment variables and flags are loaded by `daemon::config`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod archive_url;
 mod binding;
 mod credentials;
 mod environment;

@@ -21,7 +21,7 @@ pub struct Storage {
 impl Storage {
     pub fn directory() -> Storage {
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
-        let url = archive::url::of_directory(&dir.path().join("archive"));
+        let url = manifest::archive_url::of_directory(&dir.path().join("archive"));
         Storage { location: Location { url, ..Location::default() }, _server: None, dir }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use archive::Location;
 use archive::entry::{Roster, Standing};
 use archive::target::format_time;
-use archive::url::{self, Url};
+use settings::archive_url::{FORMS, Url};
 use settings::{Custom, Reader, broker as key, config_struct, fields, may_have_credentials};
 
 const ARCHIVE: Custom<Location> = fields!(Location {
@@ -69,7 +69,7 @@ impl ArchiveSettings {
     pub(crate) fn check(&self, read: &mut Reader<'_>) {
         for (key, location) in [("archiveUrl", &self.location), ("restoreUrl", &self.source)] {
             if location.is_set() && Url::parse(&location.url).is_err() {
-                read.reject(key, url::FORMS);
+                read.reject(key, FORMS);
             }
         }
 

@@ -1,7 +1,7 @@
 //! Removes from Kubernetes objects what may be a credential. Gantry keeps its own in Secrets, but a manifest can put
 //! one into a sidecar's environment or arguments, or into an annotation.
 
-use archive::url::may_have_credentials;
+use manifest::may_have_credentials;
 use planner::access::SERVERS;
 use serde_json::{Value, json};
 

@@ -34,7 +34,7 @@ impl Place {
             message::assign(&mut log[at..], 0, at as i64, client::now_ms());
         }
 
-        let url = archive::url::of_directory(&self.path("data/archive"));
+        let url = manifest::archive_url::of_directory(&self.path("data/archive"));
         let group = Location { url, ..Location::default() }.open().unwrap().group(group);
         let name = format!("stranded/{:020}-{:016x}", 0, client::now_ms());
         tokio::runtime::Runtime::new()

@@ -22,13 +22,13 @@ use futures_util::{StreamExt, TryFutureExt};
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStoreExt};
 use parking_lot::Mutex;
+use settings::archive_url::CloudUrl;
 
 use self::credentials::Credentials;
 use self::failure::Failure;
 use self::providers::Client;
 use super::{Bucket, BucketError, Listed, PAGE_OBJECTS, Pages, Response};
 use crate::Location;
-use crate::url::CloudUrl;
 
 /// How long credentials are used before their files are read again.
 const REREAD_INTERVAL: Duration = Duration::from_secs(1);

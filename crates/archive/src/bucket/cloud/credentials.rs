@@ -1,11 +1,11 @@
 //! Reads the credentials and the CA file of a location.
 
+use settings::archive_url::Provider;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::Location;
-use crate::url::Provider;
 
 pub(super) const AWS_KEY_ID: &str = "AWS_ACCESS_KEY_ID";
 pub(super) const AWS_SECRET: &str = "AWS_SECRET_ACCESS_KEY";

@@ -6,9 +6,9 @@ use std::error::Error;
 
 use bytes::Bytes;
 use hyper::{Response, StatusCode, Uri};
+use settings::archive_url::{CloudUrl, Provider};
 
 use crate::bucket::BucketError;
-use crate::url::{CloudUrl, Provider};
 
 const MAX_MESSAGE_CHARS: usize = 240;
 

@@ -12,6 +12,7 @@ use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::{CredentialProvider, ObjectStore, ObjectStoreExt, PutMode, PutOptions};
 use parking_lot::Mutex;
+use settings::archive_url::{CloudUrl, Provider};
 
 use super::addressing::{Addressing, aws_endpoint};
 use super::checksum::{self, GOOGLE_HASH};
@@ -21,7 +22,6 @@ use super::credentials::{
 use super::direct::{AzureRequests, S3Requests};
 use super::transport::{Transport, UnsignedHeader, retries};
 use crate::Location;
-use crate::url::{CloudUrl, Provider};
 
 /// What EKS and ECS set for a workload, and the SDKs' variables for other endpoints.
 const AWS_IDENTITY: [(&str, Aws); 8] = [

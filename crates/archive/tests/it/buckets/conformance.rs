@@ -6,10 +6,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use archive::bucket::memory::Memory;
 use archive::bucket::{Bucket, BucketError};
 use archive::codec::Codec;
-use archive::url::{Provider, of_directory};
 use archive::{Archive, Error, Location};
 use bytes::Bytes;
 use futures_util::future::join_all;
+use settings::archive_url::{Provider, of_directory};
 use testkit::s3;
 
 use super::server::{Server, error};

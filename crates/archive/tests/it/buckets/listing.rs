@@ -180,7 +180,7 @@ async fn a_directory_of_many_pages_is_listed_once_and_deleted_while_it_is_listed
         std::fs::write(path, "").unwrap();
     }
 
-    let location = Location { url: archive::url::of_directory(root.path()), ..Location::default() };
+    let location = Location { url: settings::archive_url::of_directory(root.path()), ..Location::default() };
     let group = location.open().unwrap().group("b");
     names.sort();
     assert!(group.list("").await.unwrap().iter().map(|object| &object.name).eq(&names));
@@ -194,7 +194,7 @@ async fn a_directory_of_many_pages_is_listed_once_and_deleted_while_it_is_listed
 async fn broker_groups_are_found_by_a_marker_or_a_journal() {
     let root = tempfile::tempdir().unwrap();
     let mock = Mock::start(Behaviour::default());
-    let directory = Location { url: archive::url::of_directory(root.path()), ..Location::default() };
+    let directory = Location { url: settings::archive_url::of_directory(root.path()), ..Location::default() };
     for location in [directory, location(&mock.url("a/b"), &mock.endpoint(), &mock.credentials_dir())] {
         let archive = location.open().unwrap();
         archive.group("marked").mark().await.unwrap();

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use archive::url::Provider;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use settings::archive_url::Provider;
 
 use super::server::{Request, Response, error, header, response};
 

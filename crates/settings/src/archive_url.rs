@@ -1,9 +1,10 @@
-//! The syntax of an archive's URL. Does no I/O.
+//! The syntax of an archive's URL, for brokers, commands and the manifest.
 
 use std::path::{Path, PathBuf};
 
 use percent_encoding::percent_decode_str;
-pub use settings::may_have_credentials;
+
+use crate::may_have_credentials;
 
 /// The valid forms, for error messages.
 pub const FORMS: &str = "file:///PATH, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX";
