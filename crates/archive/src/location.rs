@@ -56,7 +56,7 @@ impl Location {
     /// # Errors
     /// The URL or the credentials cannot be used.
     pub fn bucket(&self) -> Result<Arc<dyn Bucket>> {
-        match Url::parse(&self.url).map_err(Error::Unsupported)? {
+        match Url::parse(&self.url).map_err(|e| Error::Unsupported(e.to_string()))? {
             Url::Directory(path) => Ok(Arc::new(Directory::new(path))),
             Url::Cloud(url) => match crate::bucket::cloud::Cloud::open(url, self) {
                 Ok(cloud) => Ok(Arc::new(cloud)),

@@ -34,21 +34,32 @@ pub enum Provider {
     Azure,
 }
 
+/// The error for text that is not the URL of an archive. It omits a URL that may contain credentials.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{subject}; {fix}")]
+pub struct InvalidUrl {
+    subject: String,
+    /// What to write instead.
+    pub fix: String,
+}
+
 impl Url {
     /// Parses a URL.
     ///
     /// # Errors
-    /// A message with the URL and the fix. It omits a URL that may contain credentials.
-    pub fn parse(text: &str) -> Result<Url, String> {
+    /// The text has none of the [`FORMS`], or may contain credentials.
+    pub fn parse(text: &str) -> Result<Url, InvalidUrl> {
         let text = text.trim();
-        let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
-        let scheme = scheme.to_ascii_lowercase();
         if may_have_credentials(text) {
-            return Err(format!(
-                "the URL of an archive cannot contain @ or ?; write {FORMS}, and give the credentials separately"
-            ));
+            let fix = format!("write {FORMS}, and give the credentials separately");
+            return Err(InvalidUrl {
+                subject: "the URL of an archive cannot contain @ or ?".to_owned(),
+                fix,
+            });
         }
-        let parsed = match scheme.as_str() {
+
+        let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
+        let parsed = match scheme.to_ascii_lowercase().as_str() {
             "file" => directory(rest),
             "s3" => cloud(Provider::S3, rest),
             "gs" => cloud(Provider::Google, rest),
@@ -57,7 +68,7 @@ impl Url {
             "" if rest.starts_with('/') => Err(format!("write {}", of_directory(Path::new(rest)))),
             _ => Err(format!("write {FORMS}")),
         };
-        parsed.map_err(|fix| format!("{text:?} is not the URL of an archive; {fix}"))
+        parsed.map_err(|fix| InvalidUrl { subject: format!("{text:?} is not the URL of an archive"), fix })
     }
 }
 
@@ -138,7 +149,7 @@ mod tests {
             ("s3://backups//orders", "remove //"),
             ("s3://backups/a/../b", "remove //"),
         ] {
-            let error = Url::parse(text).unwrap_err();
+            let error = Url::parse(text).unwrap_err().to_string();
             assert!(error.contains(text) && error.contains(fix), "{error}");
         }
     }
@@ -152,7 +163,7 @@ mod tests {
             "key:cret@backups",
             "file://me:cret@server/a",
         ] {
-            let error = Url::parse(text).unwrap_err();
+            let error = Url::parse(text).unwrap_err().to_string();
             assert!(error.contains("credentials separately") && !error.contains("cret"), "{error}");
         }
     }

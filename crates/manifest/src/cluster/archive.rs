@@ -7,6 +7,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use settings::archive_url::Url;
 
 use super::schema;
 use super::security::SecretRef;
@@ -160,7 +161,12 @@ impl Location {
     /// Returns whether both name the same archive.
     pub fn is_same(&self, other: &Location) -> bool {
         let plain = |text: &Option<String>| text.as_ref().map(|text| text.trim_end_matches('/').to_owned());
-        plain(&self.url) == plain(&other.url) && plain(&self.endpoint) == plain(&other.endpoint)
+        let parsed = |location: &Location| Url::parse(location.url.as_deref()?).ok();
+        // A relative path does not parse.
+        let is_same_url = parsed(self)
+            .zip(parsed(other))
+            .map_or_else(|| plain(&self.url) == plain(&other.url), |(own, other)| own == other);
+        is_same_url && plain(&self.endpoint) == plain(&other.endpoint)
     }
 
     pub fn uses_workload_identity(&self) -> bool {

@@ -4,6 +4,7 @@ use std::path::{Component, Path};
 use std::time::Duration;
 
 use serde_json::Value;
+use settings::archive_url::Url;
 
 use super::{check_duration, is_label};
 use crate::cluster::{Archive, ClusterSpec, Location, Restore};
@@ -12,7 +13,8 @@ use crate::units::{format_duration, parse_duration};
 use crate::validate::kubernetes::is_name;
 
 const FILE: &str = "file://";
-const BUCKET_SCHEMES: [&str; 3] = ["s3://", "gs://", "az://"];
+/// How a URL starts, as the CRD spells it.
+const URL_STARTS: [&str; 4] = ["s3://", "gs://", "az://", "file:///"];
 const MAX_WINDOW_DAYS: u64 = 3_650;
 pub(crate) const MAX_RETENTION_DAYS: u64 = 36_500;
 const MAX_LAG: Duration = Duration::from_secs(86_400);
@@ -43,8 +45,13 @@ pub(crate) fn check_on_kubernetes(spec: &ClusterSpec) -> Vec<Problem> {
         };
         let text = "all brokers must share this directory: use s3://, gs:// or az://, or mount a ReadWriteMany \
                     persistentVolumeClaim or an nfs volume there with spec.brokers.podTemplate";
-        (!is_on_shared_volume(spec, Path::new(url.strip_prefix(FILE)?)))
-            .then(|| Problem::with_value(&path, url, text))
+        let is_shared = match Url::parse(url) {
+            Ok(Url::Cloud(_)) => true,
+            Ok(Url::Directory(dir)) => is_on_shared_volume(spec, &dir),
+            // It is relative to the manifest.
+            Err(_) => false,
+        };
+        (!is_shared).then(|| Problem::with_value(&path, url, text))
     };
     locations(spec).filter_map(check).collect()
 }
@@ -91,7 +98,7 @@ fn locations(spec: &ClusterSpec) -> impl Iterator<Item = (&'static str, &Locatio
 }
 
 fn check_location(path: &str, location: &Location, problems: &mut Problems) {
-    let mut check = |field: &str, url: &Option<String>, check_form: fn(&str) -> Option<&'static str>| {
+    let mut check = |field: &str, url: &Option<String>, check_form: fn(&str) -> Option<String>| {
         let (field, Some(url)) = (format!("{path}.{field}"), url) else { return };
         // The value is not shown, because messages end up in conditions, events and logs.
         if settings::may_have_credentials(url) {
@@ -126,43 +133,29 @@ fn check_location(path: &str, location: &Location, problems: &mut Problems) {
     }
 }
 
-fn check_url(url: &str) -> Option<&'static str> {
-    if let Some(path) = url.strip_prefix(FILE) {
-        let is_absolute =
-            path.starts_with('/') && !Path::new(path).components().any(|part| part == Component::ParentDir);
-        // Only `gantry up` resolves these. On Kubernetes they are on no shared volume.
-        let is_relative = path.starts_with("./") || path.starts_with("../");
-        let is_valid =
-            (is_absolute || is_relative) && path.trim() == path && !path.contains(char::is_control);
-        return (!is_valid)
-            .then_some("must have an absolute path without .., such as file:///backups/orders; gantry up also takes one relative to the manifest, such as file://./backup");
+fn check_url(url: &str) -> Option<String> {
+    // `gantry up` puts the manifest's directory before a relative path. Any directory gives the same result here.
+    let relative = url.strip_prefix(FILE).filter(|path| path.starts_with("./") || path.starts_with("../"));
+    let url = relative.map_or_else(|| url.to_owned(), |path| format!("{FILE}/{path}"));
+    if let Err(error) = Url::parse(&url) {
+        let hint = "; gantry up also takes a path relative to the manifest, such as file://./backup";
+        let lacks_root = url.starts_with(FILE) && !url.starts_with("file:///");
+        return Some(error.fix + if lacks_root { hint } else { "" });
     }
-    let Some(rest) = BUCKET_SCHEMES.iter().find_map(|scheme| url.strip_prefix(scheme)) else {
-        return Some(
-            "must start with s3://, gs://, az:// or file://, such as s3://backups/orders; the address of a server \
-             belongs in endpoint",
-        );
-    };
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
-    let (bucket, prefix) = rest.split_once('/').unzip();
-    let is_part = |part: &str| {
-        !["", ".", ".."].contains(&part)
-            && !part.contains(|letter: char| {
-                letter.is_whitespace() || letter.is_control() || "#\\".contains(letter)
-            })
-    };
-    let is_valid =
-        is_word(bucket.unwrap_or(rest)) && prefix.is_none_or(|prefix| prefix.split('/').all(is_part));
-    (!is_valid).then_some(
-        "must name a bucket and an optional prefix, without a port, spaces or empty parts, such as s3://backups/orders",
-    )
+
+    let is_canonical = url.trim() == url && URL_STARTS.iter().any(|start| url.starts_with(start));
+    (!is_canonical).then(|| {
+        "must start with s3://, gs://, az:// or file:/// in lower case, and have no spaces around it"
+            .to_owned()
+    })
 }
 
-fn check_endpoint(url: &str) -> Option<&'static str> {
+fn check_endpoint(url: &str) -> Option<String> {
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
     let is_valid =
         !rest.is_empty() && !rest.starts_with(['/', ':']) && rest.bytes().all(|byte| byte.is_ascii_graphic());
-    (!is_valid).then_some("must be a URL with https:// or http://, such as https://minio.example.com:9000")
+    (!is_valid)
+        .then(|| "must be a URL with https:// or http://, such as https://minio.example.com:9000".to_owned())
 }
 
 fn is_word(text: &str) -> bool {
@@ -274,8 +267,10 @@ fn is_on_shared_volume(spec: &ClusterSpec, dir: &Path) -> bool {
         .flat_map(|container| entries(container, "volumeMounts"))
         .filter_map(|mount| Some((mount["mountPath"].as_str().filter(|path| dir.starts_with(path))?, mount)));
     let Some((_, mount)) = mounts.max_by_key(|(path, _)| path.len()) else { return false };
+    let may_leave_mount = dir.components().any(|part| part == Component::ParentDir);
     // `subPathExpr` gives each pod a directory of its own.
-    mount["subPathExpr"].is_null()
+    !may_leave_mount
+        && mount["subPathExpr"].is_null()
         && entries(pod, "volumes").any(|volume| {
             volume["name"] == mount["name"]
                 && (volume["persistentVolumeClaim"].is_object() || volume["nfs"].is_object())
@@ -307,7 +302,9 @@ mod tests {
             ("archive: { url: 's3://backups/orders ' }", "spec.archive.url"),
             ("archive: { url: 'file://backups' }", "spec.archive.url"),
             ("archive: { url: 'file://../backups' }", ""),
-            ("archive: { url: 'file:///a/../b' }", "spec.archive.url"),
+            ("archive: { url: 'file://./a%ffb' }", "spec.archive.url"),
+            ("archive: { url: 'S3://backups' }", "spec.archive.url"),
+            ("archive: { url: 'file://localhost/backups' }", "spec.archive.url"),
             ("archive: { url: \"file:///a\\narchiveOwner=x\" }", "spec.archive.url"),
             ("archive: { endpoint: 'minio:9000' }", "spec.archive.endpoint"),
             ("archive: { region: EU (Frankfurt) }", "spec.archive.region"),
@@ -338,6 +335,10 @@ mod tests {
             ),
             ("restore: { from: { url: 's3://b/a' }, allowMissingMessages: true }", ""),
             ("archive: {}, restore: { allowMissingMessages: true }", "spec.restore.allowMissingMessages"),
+            (
+                "archive: { url: 'file:///a b' }, restore: { from: { url: 'file:///a%20b' } }",
+                "spec.restore.from.url",
+            ),
             ("restore: { from: {} }", "spec.restore.from.url"),
             (
                 "archive: { url: 's3://b/a/' }, restore: { from: { url: 's3://b/a' } }",
@@ -352,6 +353,21 @@ mod tests {
             let problems = load(fields, "").err().unwrap_or_default();
             let paths: Vec<&str> = problems.0.iter().map(|problem| problem.path.as_str()).collect();
             assert_eq!(paths.join(" "), rejected_path, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_url_is_rejected_exactly_if_brokers_reject_it() {
+        for (url, is_valid) in [
+            ("file:///backups/a%ffb", false),
+            ("file:///backups/a%0Ab", false),
+            ("s3://-backups/orders", false),
+            ("file:///backups/100%", true),
+            ("file:///a/../b", true),
+            ("s3://backups/my orders", true),
+        ] {
+            assert_eq!(load(&format!("archive: {{ url: '{url}' }}"), "").is_ok(), is_valid, "{url}");
+            assert_eq!(super::Url::parse(url).is_ok(), is_valid, "{url}");
         }
     }
 
@@ -399,6 +415,8 @@ mod tests {
             ("archive: { url: 'file:///backups/a' }", &claim, 0),
             ("archive: { url: 'file://./backups/a' }", &claim, 1),
             ("archive: { url: 'file:///backups-2/a' }", &claim, 1),
+            ("archive: { url: 'file:///backups/../a' }", &claim, 1),
+            ("archive: { url: 'file:///backups/%2e%2e/a' }", &claim, 1),
             ("archive: { url: 'file:///backups/a' }", &mounted("emptyDir: {}"), 1),
         ];
         for (fields, brokers, count) in cases {
