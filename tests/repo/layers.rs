@@ -11,6 +11,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("queue-list", &[]),
     ("tls", &[]),
+    ("network-proxy", &[]),
     ("settings", &[]),
     ("daemon", &["settings", "protocol", "access", "tls", "remoting"]),
     ("manifest", &["settings"]),
@@ -49,7 +50,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "console",
         &["protocol", "access", "remoting", "manifest", "planner", "client", "admin", "members", "daemon"],
     ),
-    ("kubeconfig", &[]),
+    ("kubeconfig", &["network-proxy"]),
     ("operator", &["manifest", "planner", "client", "members", "daemon", "kubeconfig"]),
     (
         "local",

@@ -1,28 +1,18 @@
 //! Finds the Kubernetes API server and connects to it as kubectl does, for the operator and the CLI. Requests to the
 //! API server do not belong here.
 //!
-//! | Module | Subject |
-//! |---|---|
-//! | `proxy` | which network proxy applies |
-//! | `no_proxy` | the hosts that are reached directly |
-//! | `tunnel` | the HTTP client that connects through a proxy |
-//!
 //! The proxy features of `kube` 5.0 must stay off. With them, it matches `NO_PROXY` against the proxy instead of the
 //! server, fails to load a kubeconfig if that list has an empty entry, and sends no credentials to a SOCKS proxy.
 
-mod no_proxy;
-mod proxy;
 mod tunnel;
 
 use hyper::{Request, Response};
 use kube::Config;
 use kube::client::{Body, ClientBuilder, DynBody};
 use kube::config::{Cluster, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError};
+use network_proxy::{InvalidProxy, Proxy};
 use tower::BoxError;
 use tower::util::BoxService;
-
-pub use proxy::InvalidProxy;
-use proxy::Proxy;
 
 /// The HTTP client under a [`kube::Client`].
 pub type Transport = BoxService<Request<Body>, Response<Box<DynBody>>, BoxError>;
@@ -86,8 +76,10 @@ impl ApiServer {
             cluster.proxy_url.clone_from(&proxy_url);
         }
 
-        let proxy =
-            Proxy::select(&config.cluster_url, proxy_url.as_deref(), |name| std::env::var(name).ok())?;
+        let proxy = match proxy_url.filter(|url| !url.is_empty()) {
+            Some(url) => Some(Proxy::parse("the kubeconfig's proxy-url", &url)?),
+            None => Proxy::select(&config.cluster_url, |name| std::env::var(name).ok())?,
+        };
         Ok(ApiServer { config, proxy })
     }
 

@@ -3,28 +3,28 @@
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::{Response, Uri};
-use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioExecutor;
 use kube::Config;
 use kube::client::retry::RetryPolicy;
 use kube::client::{Body, ConfigExt, DynBody};
-use tokio::net::TcpStream;
+use network_proxy::Proxy;
 use tower::retry::RetryLayer;
 use tower::util::BoxService;
-use tower::{BoxError, ServiceBuilder, ServiceExt};
+use tower::{BoxError, ServiceBuilder};
 
 use crate::Transport;
-use crate::proxy::{Proxy, port};
 
 /// Returns a client with the timeouts, retries and credentials of `kube`'s own, whose connector cannot be replaced.
 pub(crate) fn transport(config: &Config, proxy: Proxy) -> Result<Transport, kube::Error> {
     // As in kubectl, the cluster's TLS settings also apply to an `https` proxy.
-    let dialer = Dialer { proxy, to_proxy: config.rustls_https_connector()? };
-    let tunnels = tower::service_fn(move |server: Uri| dialer.clone().connect(server));
+    let to_proxy = config.rustls_https_connector()?;
+    let tunnels = tower::service_fn(move |server: Uri| {
+        let proxy = proxy.clone();
+        let to_proxy = to_proxy.clone();
+        async move { proxy.connect(to_proxy, &server).await }
+    });
 
     let mut connector = TimeoutConnector::new(config.rustls_https_connector_with_connector(tunnels)?);
     connector.set_connect_timeout(config.connect_timeout);
@@ -45,49 +45,4 @@ pub(crate) fn transport(config: &Config, proxy: Proxy) -> Result<Transport, kube
 
 fn box_body(response: Response<Incoming>) -> Response<Box<DynBody>> {
     response.map(|body| Box::new(BodyExt::map_err(body, BoxError::from)) as Box<DynBody>)
-}
-
-type Stream = MaybeHttpsStream<TokioIo<TcpStream>>;
-
-#[derive(Debug, thiserror::Error)]
-#[error("connect through the proxy {proxy}")]
-struct TunnelError {
-    proxy: String,
-    source: BoxError,
-}
-
-#[derive(Clone)]
-struct Dialer {
-    proxy: Proxy,
-    to_proxy: HttpsConnector<HttpConnector>,
-}
-
-impl Dialer {
-    async fn connect(self, server: Uri) -> Result<Stream, TunnelError> {
-        let stream = if self.proxy.is_socks() { self.socks(&server).await } else { self.http(&server).await };
-        stream.map_err(|source| TunnelError { proxy: self.proxy.to_string(), source })
-    }
-
-    async fn socks(&self, server: &Uri) -> Result<Stream, BoxError> {
-        let mut socks = SocksV5::new(tcp_address(self.proxy.url.uri())?, HttpConnector::new());
-        if let Some((user, password)) = self.proxy.url.raw_auth() {
-            socks = socks.with_auth(user.to_owned(), password.to_owned());
-        }
-
-        Ok(MaybeHttpsStream::Http(socks.oneshot(tcp_address(server)?).await?))
-    }
-
-    async fn http(&self, server: &Uri) -> Result<Stream, BoxError> {
-        let mut tunnel = Tunnel::new(self.proxy.url.uri().clone(), self.to_proxy.clone());
-        if let Some(credentials) = self.proxy.url.basic_auth() {
-            tunnel = tunnel.with_auth(credentials.clone());
-        }
-
-        Ok(tunnel.oneshot(tcp_address(server)?).await?)
-    }
-}
-
-/// Makes the port explicit, because the connectors of `hyper-util` do not know the default of every scheme.
-fn tcp_address(uri: &Uri) -> Result<Uri, hyper::http::uri::InvalidUri> {
-    format!("http://{}:{}", uri.host().unwrap_or_default(), port(uri)).parse()
 }

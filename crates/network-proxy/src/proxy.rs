@@ -1,4 +1,4 @@
-//! Selects the network proxy for an API server, without I/O.
+//! Selects the network proxy for a server, without I/O.
 
 use std::fmt;
 
@@ -18,24 +18,23 @@ pub struct InvalidProxy {
     redacted: String,
 }
 
+/// A proxy with its credentials. It is displayed without them.
 #[derive(Debug, Clone)]
-pub(crate) struct Proxy {
+pub struct Proxy {
     /// The variable or field that names the proxy.
     setting: String,
     pub(crate) url: Intercept,
 }
 
 impl Proxy {
-    /// Returns the kubeconfig's `proxy_url` for any server. Without one, the environment decides.
-    pub(crate) fn select(
+    /// Returns the proxy that `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` give a server, if any.
+    ///
+    /// # Errors
+    /// The URL of that proxy is invalid.
+    pub fn select(
         server: &Uri,
-        proxy_url: Option<&str>,
         environment: impl Fn(&str) -> Option<String>,
     ) -> Result<Option<Proxy>, InvalidProxy> {
-        if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
-            return Proxy::parse("the kubeconfig's proxy-url", url).map(Some);
-        }
-
         let variable = |name: &str| {
             [name.to_owned(), name.to_ascii_lowercase()].into_iter().find_map(|name| {
                 environment(&name).filter(|value| !value.is_empty()).map(|value| (name, value))
@@ -54,7 +53,11 @@ impl Proxy {
         matches!(self.url.uri().scheme_str(), Some("socks5" | "socks5h"))
     }
 
-    fn parse(setting: &str, text: &str) -> Result<Proxy, InvalidProxy> {
+    /// Parses a proxy's URL. `setting` says where it is from, for messages.
+    ///
+    /// # Errors
+    /// The URL is invalid.
+    pub fn parse(setting: &str, text: &str) -> Result<Proxy, InvalidProxy> {
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let scheme = scheme.to_ascii_lowercase();
         let (credentials, address) = rest.rsplit_once('@').unwrap_or(("", rest));
@@ -124,7 +127,7 @@ mod tests {
                     .map(str::to_owned)
             };
 
-            let proxy = Proxy::select(&Uri::from_static(server), Some(""), environment).unwrap();
+            let proxy = Proxy::select(&Uri::from_static(server), environment).unwrap();
             assert_eq!(
                 proxy.map(|proxy| proxy.to_string()).as_deref(),
                 expected,
