@@ -24,7 +24,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("replication", &["protocol", "tls", "remoting", "store"]),
     ("namesrv", &["settings", "protocol", "queue-list", "access", "remoting", "daemon"]),
     ("controller", &["settings", "protocol", "access", "remoting", "daemon"]),
-    ("archive", &["settings", "protocol", "access", "tls"]),
+    ("archive", &["settings", "protocol", "access", "tls", "network-proxy"]),
     (
         "broker",
         &[

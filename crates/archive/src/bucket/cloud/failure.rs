@@ -211,7 +211,7 @@ fn causes<'a>(e: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Err
     })
 }
 
-fn root_cause(e: &(dyn Error + 'static)) -> String {
+pub(super) fn root_cause(e: &(dyn Error + 'static)) -> String {
     one_line(&causes(e).last().unwrap_or(e).to_string())
 }
 

@@ -12,11 +12,10 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Body;
 use hyper::header::{HeaderValue, USER_AGENT};
 use hyper::{Method, Response, Uri};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
 use hyper_util::client::legacy::{self, connect};
-use hyper_util::client::proxy::matcher::Matcher;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use network_proxy::{Connector, Proxy, Stream};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpService,
@@ -25,10 +24,9 @@ use object_store::{ClientOptions, RetryConfig};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
-use tokio::net::TcpStream;
 use tower_service::Service;
 
-use super::failure::Failure;
+use super::failure::{Failure, root_cause};
 use super::hedge::{Activity, hedge};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -81,8 +79,7 @@ impl Transport {
             .expect("ring supports the default versions")
             .with_root_certificates(roots)
             .with_no_client_auth();
-        let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
-        let connector = connector.wrap_connector(Dialer::new());
+        let connector = with_tls(Dialer::new(&tls), &tls);
 
         let mut builder = legacy::Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIMEOUT);
@@ -160,49 +157,61 @@ impl HttpService for Transport {
     }
 }
 
-/// Opens TCP connections, for TLS through `HTTPS_PROXY` unless `NO_PROXY` excludes the host. Loopback is always
-/// direct. So is plain HTTP, because the metadata services need that.
+fn with_tls<C>(connector: C, tls: &ClientConfig) -> HttpsConnector<C> {
+    HttpsConnectorBuilder::new()
+        .with_tls_config(tls.clone())
+        .https_or_http()
+        .enable_http1()
+        .wrap_connector(connector)
+}
+
+/// Opens connections, for TLS through `HTTPS_PROXY` unless `NO_PROXY` excludes the host. Plain HTTP is always direct,
+/// because the metadata services need that.
 #[derive(Clone)]
 struct Dialer {
     direct: connect::HttpConnector,
-    proxies: Arc<Matcher>,
+    to_proxy: Connector,
 }
 
+/// It has no source, because a [`Failure`] shows only the last cause, and takes a TLS error for the storage's.
 #[derive(Debug, thiserror::Error)]
-#[error("the proxy {0} of HTTPS_PROXY failed: {1}")]
-struct ProxyError(Uri, String);
+#[error("the proxy {proxy} failed: {cause}")]
+struct ProxyError {
+    proxy: String,
+    cause: String,
+}
 
 impl Dialer {
-    fn new() -> Dialer {
+    fn new(tls: &ClientConfig) -> Dialer {
         let mut direct = connect::HttpConnector::new();
         direct.enforce_http(false);
         direct.set_nodelay(true);
         direct.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        Dialer { direct, proxies: Arc::new(Matcher::from_env()) }
+        Dialer { to_proxy: with_tls(direct.clone(), tls), direct }
+    }
+
+    async fn connect(mut self, server: Uri) -> Result<Stream, BoxError> {
+        let proxy = match server.scheme_str() {
+            Some("https") => Proxy::select(&server, |name| std::env::var(name).ok())?,
+            _ => None,
+        };
+        let Some(proxy) = proxy else { return Ok(MaybeHttpsStream::Http(self.direct.call(server).await?)) };
+
+        let stream = proxy.connect(self.to_proxy, &server).await;
+        Ok(stream.map_err(|e| ProxyError { proxy: proxy.to_string(), cause: root_cause(&e) })?)
     }
 }
 
 impl Service<Uri> for Dialer {
-    type Response = TokioIo<TcpStream>;
+    type Response = Stream;
     type Error = BoxError;
-    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+    type Future = BoxFuture<'static, Result<Stream, BoxError>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         self.direct.poll_ready(context).map_err(Into::into)
     }
 
     fn call(&mut self, server: Uri) -> Self::Future {
-        let is_local = matches!(server.host(), Some("localhost" | "127.0.0.1" | "[::1]"));
-        let is_direct = is_local || server.scheme_str() != Some("https");
-        let proxy = self.proxies.intercept(&server).filter(|_| !is_direct);
-        let mut direct = self.direct.clone();
-        Box::pin(async move {
-            let Some(proxy) = proxy else { return Ok(direct.call(server).await?) };
-            let mut tunnel = Tunnel::new(proxy.uri().clone(), direct);
-            if let Some(credentials) = proxy.basic_auth() {
-                tunnel = tunnel.with_auth(credentials.clone());
-            }
-            Ok(tunnel.call(server).await.map_err(|e| ProxyError(proxy.uri().clone(), e.to_string()))?)
-        })
+        Box::pin(self.clone().connect(server))
     }
 }

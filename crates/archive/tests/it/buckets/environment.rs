@@ -1,13 +1,15 @@
 //! What depends on environment variables: static credentials, workload identity and proxies. The client runs in a child
 //! process, in whose environment every metadata service is the mock.
 
+use std::net::SocketAddr;
+
 use archive::Location;
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 
-use super::server::{Request, Response, Server, error, header, response};
+use super::server::{Request, Response, Server, error, header, response, tls_acceptor};
 
 const STATIC_KEYS: [(&str, &str); 2] =
     [("AWS_ACCESS_KEY_ID", "static\n"), ("AWS_SECRET_ACCESS_KEY", "secret")];
@@ -84,16 +86,7 @@ async fn tls_goes_through_the_https_proxy() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = format!("http://user:password@{}", listener.local_addr().unwrap());
     let storage = mocks.storage.address;
-    let tunnel = tokio::spawn(async move {
-        let (mut client, mut head) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
-        while !head.ends_with("\r\n\r\n") {
-            assert_ne!(client.read_line(&mut head).await.unwrap(), 0);
-        }
-        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
-        let mut server = TcpStream::connect(storage).await.unwrap();
-        let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
-        head
-    });
+    let tunnel = tokio::spawn(async move { tunnel(listener.accept().await.unwrap().0, storage).await });
     let endpoint = format!("https://storage.localhost:{}", storage.port());
     let variables =
         [WORKLOAD, ("HTTPS_PROXY", &proxy), ("HTTP_PROXY", &proxy), ("CHILD_ENDPOINT", &endpoint)];
@@ -105,6 +98,73 @@ async fn tls_goes_through_the_https_proxy() {
     );
     let result = mocks.read("gs", &variables).await;
     assert!(result.contains("of HTTPS_PROXY failed") && !result.contains("password"), "{result}");
+}
+
+#[tokio::test]
+async fn an_https_proxy_gets_its_credentials_only_through_verified_tls() {
+    if ran_as_child().await {
+        return;
+    }
+    const TLS_HANDSHAKE: u8 = 22;
+
+    let mocks = Mocks::start(identity_service).await;
+    let storage = mocks.storage.address;
+    let (tls, authority) = tls_acceptor("proxy CA");
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let tunnel = tokio::spawn(async move {
+        loop {
+            let (client, _) = listener.accept().await.unwrap();
+            let mut start = [0; 256];
+            let length = client.peek(&mut start).await.unwrap();
+            assert_eq!(start[0], TLS_HANDSHAKE, "{}", start[..length].escape_ascii());
+            if let Ok(client) = tls.accept(client).await {
+                return tunnel(client, storage).await;
+            }
+        }
+    });
+    let proxy = format!("https://user:password@{address}");
+    let endpoint = format!("https://storage.localhost:{}", storage.port());
+    let variables = [WORKLOAD, ("HTTPS_PROXY", &proxy), ("CHILD_ENDPOINT", &endpoint)];
+
+    let result = mocks.read("gs", &variables).await;
+    let expected = format!("the proxy https://{address}/ of HTTPS_PROXY failed: invalid peer certificate");
+    assert!(result.contains(&expected) && !result.contains("password"), "{result}");
+
+    let bundle = mocks.home.path().join("bundle.crt");
+    std::fs::write(&bundle, std::fs::read_to_string(&bundle).unwrap() + &authority).unwrap();
+    assert_eq!(mocks.read("gs", &variables).await, "content");
+    let head = tunnel.await.unwrap();
+    assert!(head.contains("dXNlcjpwYXNzd29yZA=="), "{head}");
+}
+
+#[tokio::test]
+async fn a_malformed_proxy_is_not_bypassed() {
+    if ran_as_child().await {
+        return;
+    }
+    let mocks = Mocks::start(identity_service).await;
+    let endpoint = format!("https://storage.localhost:{}", mocks.storage.address.port());
+    let variables = [WORKLOAD, ("HTTPS_PROXY", "ftp://user:sesame@127.0.0.1"), ("CHILD_ENDPOINT", &endpoint)];
+
+    let result = mocks.read("gs", &variables).await;
+    assert!(result.contains("HTTPS_PROXY is \"ftp://127.0.0.1\"") && !result.contains("sesame"), "{result}");
+    assert_eq!(mocks.storage.take_requests().len(), 0);
+}
+
+/// Serves one connection as a proxy that leads to `server`. Returns the head of the client's request.
+async fn tunnel(client: impl AsyncRead + AsyncWrite + Unpin, server: SocketAddr) -> String {
+    let mut client = BufReader::new(client);
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        assert_ne!(client.read_line(&mut head).await.unwrap(), 0);
+    }
+    client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+    client.flush().await.unwrap();
+
+    let mut server = TcpStream::connect(server).await.unwrap();
+    let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+    head
 }
 
 struct Mocks {

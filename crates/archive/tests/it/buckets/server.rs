@@ -38,21 +38,12 @@ impl Server {
         Server { requests: Arc::default(), ..Server::start(respond).await }
     }
 
-    /// Also returns the PEM text of the CA. The certificate is for 127.0.0.1 and storage.localhost.
+    /// Also returns the PEM text of the CA.
     pub async fn with_tls(
         respond: impl Fn(&Request) -> Response + Send + Sync + 'static,
     ) -> (Server, String) {
-        let mut authority = CertificateParams::default();
-        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        authority.distinguished_name.push(DnType::CommonName, "storage CA");
-        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
-        let (names, key) =
-            (["127.0.0.1", "storage.localhost"].map(String::from), KeyPair::generate().unwrap());
-        let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &authority).unwrap();
-        let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-        let config = ServerConfig::builder().with_no_client_auth();
-        let config = config.with_single_cert(vec![certificate.der().clone()], key).unwrap();
-        (Server::listen(Some(Arc::new(config).into()), respond).await, authority.pem())
+        let (tls, authority) = tls_acceptor("storage CA");
+        (Server::listen(Some(tls), respond).await, authority)
     }
 
     /// Returns the requests since the last call.
@@ -86,6 +77,20 @@ impl Server {
         });
         server
     }
+}
+
+/// Also returns the PEM text of a new CA. The certificate is for 127.0.0.1 and storage.localhost.
+pub fn tls_acceptor(ca_name: &str) -> (TlsAcceptor, String) {
+    let mut authority = CertificateParams::default();
+    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    authority.distinguished_name.push(DnType::CommonName, ca_name);
+    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
+    let (names, key) = (["127.0.0.1", "storage.localhost"].map(String::from), KeyPair::generate().unwrap());
+    let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &authority).unwrap();
+    let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
+    let config = ServerConfig::builder().with_no_client_auth();
+    let config = config.with_single_cert(vec![certificate.der().clone()], key).unwrap();
+    (Arc::new(config).into(), authority.pem())
 }
 
 fn serve(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static, handler: Handler) {
