@@ -6,6 +6,7 @@
 //! - [`message`]: the stored record format; [`properties`]: message properties; [`timer`]: timer messages
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
 //! - [`reasons`]: typed warnings and causes of rejections
+//! - [`listed_sends`]: what follows a rejected send on a fixed queue list
 //! - [`signature`]: request signing
 //! - [`pop`]: receipt handles and retry topics for POP; [`polls`]: long polls that a failover interrupts
 //! - [`mqtt`]: the requests of gateways, in the [`binary`] encoding
@@ -20,6 +21,7 @@ pub mod frame;
 pub mod header;
 pub mod json;
 mod json_header;
+pub mod listed_sends;
 pub mod listeners;
 pub mod message;
 pub mod mqtt;

@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use protocol::bodies::queue_layout::is_permanent_denial;
-use protocol::codes::ResponseCode;
+use protocol::listed_sends::{Cause, Sender, Skipped};
 use protocol::properties::{java_hash, names};
 use tokio::time::{Instant, sleep};
 
-use super::{Outgoing, Producer, Receipt, SendError, Target, is_retryable, may_be_stored};
+use super::{Outgoing, Producer, Receipt, SendError, Target, may_be_stored};
 use crate::error::RequestError;
 use crate::message::Message;
 use crate::routes::{Route, RouteError};
@@ -41,11 +40,14 @@ impl Producer {
         let mut lost_responses = 0;
 
         loop {
-            let mut queues = self.candidates(outgoing, target, &route);
+            let mut skipped = Skipped::default();
             let mut error = SendError::ListChanged { topic: topic() };
             let mut is_temporary = false;
 
-            while let Some((group, id)) = queues.pop() {
+            for (group, id) in self.candidates(outgoing, target, &route) {
+                if skipped.contains((group, id)) {
+                    continue;
+                }
                 let Some(queue) = route.at_master(group, id) else {
                     error =
                         SendError::NotWriteable { topic: topic(), without_master: vec![group.to_owned()] };
@@ -67,15 +69,13 @@ impl Producer {
                     Err(source) => source,
                 };
                 lost_responses += usize::from(may_be_stored(&source));
-                if !is_retryable(&source) || lost_responses > self.options.retries {
+                let cause = cause_of(&source);
+                if cause == Cause::Final || lost_responses > self.options.retries {
                     return Err(SendError::Failed { topic: topic(), attempts, source });
                 }
 
-                // A move closes the last queues of a broker group. Any other failure applies to all of them.
-                let is_paused =
-                    source.response_code() == Some(ResponseCode::NO_PERMISSION) && !is_denied(&source);
-                queues.retain(|(other, other_id)| *other != group || (is_paused && *other_id < id));
-                is_temporary |= !is_denied(&source);
+                skipped.add((group, id), cause);
+                is_temporary |= cause.is_temporary(Sender::Producer);
                 error = SendError::Failed { topic: topic(), attempts, source };
             }
 
@@ -94,7 +94,7 @@ impl Producer {
         }
     }
 
-    /// Returns the queues that may store a message, the preferred one last. Empty if the list no longer has the target.
+    /// Returns the queues that may store a message, the preferred one first. Empty if the list no longer has the target.
     fn candidates<'a>(
         &self,
         outgoing: &Outgoing<'_>,
@@ -112,15 +112,18 @@ impl Producer {
             (Target::Any, None) => {
                 let mut queues = Vec::from_iter(positions);
                 queues.rotate_left(self.counter.fetch_add(1, Ordering::Relaxed) % list.length());
-                queues.reverse();
                 queues
             }
         }
     }
 }
 
-fn is_denied(error: &RequestError) -> bool {
-    matches!(error, RequestError::Rejected { code: ResponseCode::NO_PERMISSION, remark, .. } if is_permanent_denial(remark))
+fn cause_of(error: &RequestError) -> Cause {
+    match error {
+        RequestError::Call(_) => Cause::GroupUnavailable,
+        RequestError::Rejected { code, remark, .. } => Cause::of_response(*code, remark),
+        RequestError::Unreadable { .. } => Cause::Final,
+    }
 }
 
 #[cfg(test)]
@@ -129,6 +132,7 @@ mod tests {
 
     use protocol::bodies::queue_layout::REVISION_FIELD;
     use protocol::bodies::route::TopicRouteData;
+    use protocol::codes::ResponseCode;
     use protocol::json::JsonBody;
 
     use super::*;
@@ -138,7 +142,7 @@ mod tests {
     use crate::routes::Routes;
 
     /// Returns a producer whose lookups get `lists` in turn. Group `a` responds with the revision as the queue offset,
-    /// `b` rejects sends with `remark`, and any other group is down.
+    /// `b` rejects sends with `remark`, `behind` lacks the queue, and any other group is down.
     async fn producer(lists: &'static [&str], remark: &'static str) -> Producer {
         let a = mock_server::start(|request| {
             let [queue, revision] = ["e", REVISION_FIELD].map(|name| request.field(name).unwrap());
@@ -146,11 +150,19 @@ mod tests {
         })
         .await;
         let b = mock_server::start(move |_| MockResponse::error(ResponseCode::NO_PERMISSION, remark)).await;
+        let behind = mock_server::start(|_| {
+            MockResponse::error(ResponseCode::INVALID_PARAMETER, "request queueId[1] is illegal")
+        })
+        .await;
         let lookups = Arc::new(AtomicUsize::new(0));
         let name_server = mock_server::start(move |_| {
             let turn = lookups.fetch_add(1, Ordering::Relaxed).min(lists.len() - 1);
-            let mut route =
-                TopicRouteData::decode(&mock_server::routes(&[("a", &a, 4), ("b", &b, 4)])).unwrap();
+            let mut route = TopicRouteData::decode(&mock_server::routes(&[
+                ("a", &a, 4),
+                ("b", &b, 4),
+                ("behind", &behind, 4),
+            ]))
+            .unwrap();
             route.order_topic_conf = Some(lists[turn].to_owned());
             route.queue_layout_revision = Some(turn as u32 + 1);
             MockResponse::body(route.encode())
@@ -172,6 +184,13 @@ mod tests {
         let producer = producer(&["a:2;c:2", "a:2;b:2", "a:2;a:2"], "paused").await;
         let sent = producer.send(&keyed()).await.unwrap().sent;
         assert_eq!((sent.queue_id, sent.queue_offset), (1, 3));
+    }
+
+    #[tokio::test]
+    async fn a_key_waits_for_a_queue_that_the_broker_lacks() {
+        let producer = producer(&["a:2;behind:2", "a:2;a:2"], "paused").await;
+        let sent = producer.send(&keyed()).await.unwrap().sent;
+        assert_eq!((sent.queue_id, sent.queue_offset), (1, 2));
     }
 
     #[tokio::test]

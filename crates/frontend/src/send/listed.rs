@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::bodies::queue_layout::{REVISION_FIELD, is_permanent_denial};
+use protocol::bodies::queue_layout::REVISION_FIELD;
 use protocol::codes::ResponseCode;
+use protocol::listed_sends::{Cause, Sender, Skipped};
 use remoting::Response;
 use tokio::time::{Instant, sleep};
 
@@ -65,43 +66,40 @@ async fn try_queues(
     deadline: Instant,
 ) -> Result<(String, Response), Rejection> {
     let revision = topic.list.as_ref().and_then(|list| Some((REVISION_FIELD, list.revision.as_deref()?)));
+    let mut skipped = Skipped::default();
     let mut next =
-        batch.key.map_or_else(|| any_queue(cluster, topic, batch, &[]), |key| queue_of(topic, key));
-    let mut closed = Vec::new();
+        batch.key.map_or_else(|| any_queue(cluster, topic, batch, &skipped), |key| queue_of(topic, key));
     let mut temporary = None;
     let mut permanent = None;
 
     while let Some((broker, id)) = next {
-        let mut first_closed = 0;
         let result = match cluster.confirm_list(batch.topic, topic, broker, deadline).await {
             Ok(()) => attempt(cluster, (broker, id), revision.as_slice(), batch, deadline).await,
             Err(failure) => Err(failure),
         };
-        match result {
+        let (cause, error) = match result {
             Ok(response) if response.code == ResponseCode::SUCCESS => {
                 return Ok((broker.to_owned(), response));
             }
-            Ok(response) if is_queue_closed(&response) => {
-                temporary = Some(ResponseError::from_response(&response).message);
-                // A move closes the last queues of a broker group.
-                first_closed = id;
+            Ok(response) => {
+                let remark = response.remark.as_deref().unwrap_or_default();
+                (Cause::of_response(response.code, remark), ResponseError::from_response(&response))
             }
-            Ok(response)
-                if matches!(response.code, ResponseCode::NO_PERMISSION | ResponseCode::SYSTEM_BUSY) =>
-            {
-                permanent = Some(ResponseError::from_response(&response));
-            }
-            Ok(response) => return Err(Rejection::Permanent(ResponseError::from_response(&response))),
-            Err(Failure::Unavailable(reason)) => temporary = Some(reason),
-            Err(failure) => return Err(Rejection::Permanent(failure.into())),
+            Err(failure @ Failure::Unavailable(_)) => (Cause::GroupUnavailable, failure.into()),
+            Err(failure) => (Cause::Final, failure.into()),
+        };
+        match cause {
+            Cause::Final => return Err(Rejection::Permanent(error)),
+            _ if cause.is_temporary(Sender::Frontend) => temporary = Some(error.message),
+            _ => permanent = Some(error),
         }
 
         cluster.topics.limit_age(batch.topic, MAX_ROUTE_AGE);
         if batch.key.is_some() || Instant::now() >= deadline {
             break;
         }
-        closed.push((broker, first_closed));
-        next = any_queue(cluster, topic, batch, &closed);
+        skipped.add((broker, id), cause);
+        next = any_queue(cluster, topic, batch, &skipped);
     }
 
     let no_queue =
@@ -110,15 +108,14 @@ async fn try_queues(
         .map_or_else(|| Rejection::Permanent(permanent.unwrap_or_else(no_queue)), Rejection::Temporary))
 }
 
-/// Chooses the queue for a batch without a key. `closed` has broker groups with the first of their queues to skip.
+/// Chooses the queue for a batch without a key.
 fn any_queue<'t>(
     cluster: &Cluster,
     topic: &'t Topic,
     batch: &Batch<'_>,
-    closed: &[(&str, i32)],
+    skipped: &Skipped<'_>,
 ) -> Option<(&'t str, i32)> {
-    let may_be_open =
-        |(broker, id): &(&str, i32)| closed.iter().all(|(name, first)| name != broker || id < first);
+    let may_be_open = |queue: &(&str, i32)| !skipped.contains(*queue);
     let is_healthy = |(broker, _): &(&str, i32)| topic.is_writable_on(broker) && cluster.is_healthy(broker);
     // A client's retry has the same affinity, and would fail at the same degraded group.
     let suits_affinity = |(broker, _): &(&str, i32)| {
@@ -129,15 +126,6 @@ fn any_queue<'t>(
     let mut queues = preferred.into_iter().chain(topic.queues_round_robin()).filter(may_be_open);
     let mut healthy = queues.clone().filter(is_healthy);
     healthy.clone().find(suits_affinity).or_else(|| healthy.next()).or_else(|| queues.next())
-}
-
-/// Returns whether a queue is paused, or is missing because the route or the broker is not up to date.
-fn is_queue_closed(response: &Response) -> bool {
-    match response.code {
-        ResponseCode::NO_PERMISSION => !response.remark.as_deref().is_some_and(is_permanent_denial),
-        ResponseCode::TOPIC_NOT_EXIST | ResponseCode::INVALID_PARAMETER => true,
-        _ => false,
-    }
 }
 
 /// Also returns when the topic is deleted.

@@ -9,20 +9,6 @@ use super::topic_config::TopicConfig;
 /// The header field of a send with the revision of the queue list from which its queue was chosen.
 pub const REVISION_FIELD: &str = "queueLayoutRevision";
 
-/// Returns whether the remark of a send's NO_PERMISSION response comes from the topic's permission or from access control.
-/// A paused queue and a restarting broker respond with the same code, and only those are worth waiting for.
-pub fn is_permanent_denial(remark: &str) -> bool {
-    const PREFIXES: [&str; 5] = [
-        "Sending message to topic[",
-        "User:",
-        "username cannot be null",
-        "check signature failed",
-        "the request cannot be authorized",
-    ];
-    let is_read_only = remark.starts_with("the topic[") && remark.ends_with("] sending message is forbidden");
-    is_read_only || PREFIXES.iter().any(|prefix| remark.starts_with(prefix))
-}
-
 /// The body of GET_ORDERED_TOPICS and GET_QUEUE_LAYOUTS.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
