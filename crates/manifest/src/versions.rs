@@ -1,5 +1,6 @@
 //! The format of Gantry's versions, and the upgrades and downgrades that a running cluster allows.
 
+use semver::Version;
 use settings::features::Feature;
 
 use crate::problem::Problem;
@@ -18,21 +19,7 @@ const LAST_MINOR_BEFORE_1: u64 = 3;
 
 /// Returns whether the text is `major.minor.patch` without leading zeros, with optional `-pre.release` and `+build`.
 pub fn is_version(text: &str) -> bool {
-    let (rest, build) = text.split_once('+').map_or((text, None), |(rest, build)| (rest, Some(build)));
-    let (core, pre) = rest.split_once('-').map_or((rest, None), |(core, pre)| (core, Some(pre)));
-    let number = |part: &str| {
-        !part.is_empty()
-            && part.bytes().all(|byte| byte.is_ascii_digit())
-            && (part == "0" || !part.starts_with('0'))
-    };
-    let word = |part: &str| {
-        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-    };
-    let numeric = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    core.split('.').count() == 3
-        && core.split('.').all(number)
-        && pre.is_none_or(|pre| pre.split('.').all(|part| word(part) && (!numeric(part) || number(part))))
-        && build.is_none_or(|build| build.split('.').all(word))
+    Version::parse(text).is_ok()
 }
 
 /// Returns whether members may be updated from one version to another: any patch, and one minor version up or down. An
@@ -93,14 +80,24 @@ pub fn is_later(version: &str, other: &str) -> bool {
 }
 
 fn numbers(version: &str) -> Option<[u64; 3]> {
-    let core = version.split(['-', '+']).next().unwrap_or_default();
-    let mut parts = core.split('.').map(|part| part.parse::<u64>().ok());
-    Some([parts.next()??, parts.next()??, parts.next()??])
+    Version::parse(version).ok().map(|version| [version.major, version.minor, version.patch])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_version_has_three_numbers_that_can_be_compared() {
+        for text in ["0.3.0", "1.0.0-rc.1+007"] {
+            assert!(is_version(text), "{text}");
+        }
+        for text in
+            ["0.3", "v0.3.0", "0.03.0", "0.3.0.1", "0.3.0-01", "0.3.0+", " 0.3.0", "0.99999999999999999999.0"]
+        {
+            assert!(!is_version(text), "{text}");
+        }
+    }
 
     #[test]
     fn versions_change_by_one_minor_number_at_most() {
