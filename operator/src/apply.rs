@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions};
 use kube::{Api, Client};
 use manifest::cluster::ClusterStatus;
@@ -514,8 +515,7 @@ fn with_tokens(object: &Object, keys: &[&'static str]) -> Value {
     let mut json = object.json.clone();
     for key in keys {
         let bytes: [u8; TOKEN_BYTES] = rand::random();
-        let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        json["stringData"][*key] = json!(text);
+        json["stringData"][*key] = json!(HEXLOWER.encode(&bytes));
     }
     json
 }

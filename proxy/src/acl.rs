@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use access::{AccessDenied, Account, Actions, Requirement};
+use data_encoding::HEXUPPER_PERMISSIVE;
 use frontend::users::MAX_USER_NAME;
 use futures::FutureExt;
 use remoting::Caller;
@@ -34,8 +35,8 @@ impl Signature {
             .next()
             .filter(|user| (1..=MAX_USER_NAME).contains(&user.len()))?;
         let hex = field("Signature=").filter(|hex| hex.len().max(date.len()) <= MAX_SIGNATURE_FIELD)?;
-        let mac = (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok());
-        Some(Signature { user: user.to_owned(), date: date.to_owned(), mac: mac.collect::<Option<_>>()? })
+        let mac = HEXUPPER_PERMISSIVE.decode(hex.as_bytes()).ok()?;
+        Some(Signature { user: user.to_owned(), date: date.to_owned(), mac })
     }
 }
 

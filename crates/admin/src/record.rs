@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 
 use client::message::{Damage, Message, ReceivedMessage, WRONG_CHECKSUM};
 use client::resend::is_user_property;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use flate2::write::ZlibEncoder;
 use protocol::message::{SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::names;
@@ -74,7 +75,7 @@ impl<'a> Record<'a> {
             flag: message.flag,
             properties,
             body,
-            body_hex: body.is_none().then(|| encode_hex(&message.body)),
+            body_hex: body.is_none().then(|| HEXLOWER_PERMISSIVE.encode(&message.body)),
             compression: Some(message.compression).filter(|bits| bits & SYS_COMPRESSED != 0),
             damage: message.damage,
         }
@@ -127,9 +128,9 @@ impl Import {
         self.check_keys()?;
         let body = match (self.body, self.body_hex) {
             (Some(text), None) => text.into_bytes(),
-            (None, Some(hex)) => {
-                decode_hex(&hex).ok_or("\"body_hex\" must be pairs of hexadecimal digits")?
-            }
+            (None, Some(hex)) => HEXLOWER_PERMISSIVE
+                .decode(hex.as_bytes())
+                .map_err(|_| "\"body_hex\" must be pairs of hexadecimal digits")?,
             (Some(_), Some(_)) => return Err("both \"body\" and \"body_hex\" are set; remove one".to_owned()),
             (None, None) => return Err("the key \"body\" or \"body_hex\" is missing".to_owned()),
         };
@@ -171,22 +172,6 @@ impl Import {
             _ => Ok(()),
         }
     }
-}
-
-fn encode_hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut hex = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        hex.push(DIGITS[usize::from(byte >> 4)].into());
-        hex.push(DIGITS[usize::from(byte & 15)].into());
-    }
-    hex
-}
-
-fn decode_hex(hex: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let byte = |pair: &[u8]| Some((digit(pair[0])? << 4 | digit(*pair.get(1)?)?) as u8);
-    hex.as_bytes().chunks(2).map(byte).collect()
 }
 
 fn zlib(body: &[u8]) -> Vec<u8> {

@@ -17,6 +17,7 @@
 //! Journal entries and checkpoints are **signed JSON**, which stays readable without a key:
 //! `{"format":1,"crc":…,"key":…,"mac":"…","body":…}`. The CRC-32 and the HMAC-SHA256 cover the name and the body's text.
 
+use data_encoding::HEXLOWER;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::{hkdf, hmac};
 use serde::de::DeserializeOwned;
@@ -232,7 +233,7 @@ impl Key {
     }
 
     fn mac(&self, text: &str) -> String {
-        hmac::sign(&self.signing, text.as_bytes()).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+        HEXLOWER.encode(hmac::sign(&self.signing, text.as_bytes()).as_ref())
     }
 }
 

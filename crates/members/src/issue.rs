@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use planner::Timestamp;
 use planner::access::{Entry, INNER_USER, INNER_USERS, MEMBER, SERVER, SUPER_USERS, SecretWrite};
 use planner::step::Action;
@@ -69,8 +70,7 @@ fn generate<'a>(
         }
         // The account with which the cluster's servers call each other. An existing password is kept.
         Entry::InnerUser => {
-            let password: String =
-                rand::random::<[u8; SECRET_BYTES]>().iter().map(|byte| format!("{byte:02x}")).collect();
+            let password = HEXLOWER.encode(&rand::random::<[u8; SECRET_BYTES]>());
             vec![(
                 INNER_USERS,
                 existing(INNER_USERS).map_or(format!("{INNER_USER}:{password}\n"), str::to_owned),

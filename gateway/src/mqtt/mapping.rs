@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use mqtt_proto::v5::{LastWill, Publish, PublishProperties, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
 use protocol::binary::Binary;
@@ -104,11 +105,7 @@ fn set_properties(message: &mut Outgoing, given: &PublishProperties, now_ms: i64
         message.set(RESPONSE_TOPIC, name)?;
     }
     if let Some(data) = &given.correlation_data {
-        let digits = data.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-        message.set(
-            CORRELATION,
-            &digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect::<String>(),
-        )?;
+        message.set(CORRELATION, &HEXLOWER_PERMISSIVE.encode(data))?;
     }
     if let Some(seconds) = given.message_expiry_interval {
         message.set(EXPIRES, &(now_ms + i64::from(seconds) * 1000).to_string())?;
@@ -195,7 +192,7 @@ impl Content {
                 EXPIRES => expires_ms = value.parse().ok(),
                 VERBATIM => verbatim = read_verbatim(value),
                 UTF8 => is_utf8 = true,
-                CORRELATION => correlation = unhex(value),
+                CORRELATION => correlation = HEXLOWER_PERMISSIVE.decode(value.as_bytes()).ok(),
                 CONTENT_TYPE if is_text(value) => kind = Some(value.as_bytes()),
                 RESPONSE_TOPIC if is_name(value) => response = Some(value.as_bytes()),
                 _ if is_user_property(name) && is_text(name) && is_text(value) => {
@@ -246,8 +243,4 @@ fn read_verbatim(text: &str) -> Option<Verbatim> {
 
 fn is_name(name: &str) -> bool {
     (1..=MAX_NAME).contains(&name.len()) && !name.contains(['+', '#']) && is_text(name)
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use data_encoding::HEXUPPER;
 use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper::http::response::Parts;
@@ -63,8 +64,7 @@ impl Channel {
     /// Signs later calls as the SDKs do.
     pub fn sign(&mut self, user: &str, password: &str) {
         let date = "20260101T000000Z";
-        let mac =
-            Key::new(&Secret::new(password)).mac(date.as_bytes()).map(|byte| format!("{byte:02X}")).concat();
+        let mac = HEXUPPER.encode(&Key::new(&Secret::new(password)).mac(date.as_bytes()));
         let authorization =
             format!("MQv2-HMAC-SHA1 Credential={user}, SignedHeaders=x-mq-date-time, Signature={mac}");
         for (name, value) in [("authorization", &*authorization), ("x-mq-date-time", date)] {

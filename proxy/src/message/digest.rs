@@ -1,6 +1,7 @@
 //! The digest of a delivered body. The SDKs compare it as text, and their push consumers never process a message whose
 //! digest differs. They agree on the text of an MD5, but not on that of the much cheaper CRC-32. No I/O.
 
+use data_encoding::HEXUPPER;
 use md5::{Digest as _, Md5};
 
 use crate::v2::{Digest, DigestType};
@@ -44,5 +45,5 @@ pub(super) fn mismatching() -> Digest {
 }
 
 pub(super) fn md5_hex(bytes: &[u8]) -> String {
-    format!("{:032X}", u128::from_be_bytes(Md5::digest(bytes).into()))
+    HEXUPPER.encode(&Md5::digest(bytes))
 }
