@@ -2,14 +2,19 @@
 
 use std::sync::LazyLock;
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use base64::{Engine, alphabet};
 use memchr::memmem::Finder;
 
 use crate::properties::{self, names};
 
-/// Base64 for URLs (RFC 4648, section 5).
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+/// Base64 for URLs. Like Java's decoder, it needs no padding and ignores the unused bits of the last digit.
+const URL_SAFE: GeneralPurpose = GeneralPurpose::new(
+    &alphabet::URL_SAFE,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
 
 /// Returns the value that the timer queue's index stores instead of a tag hash: twice the due time in ms, plus one for
 /// a recall. This allows sorting timers without reading their records.
@@ -50,7 +55,7 @@ impl RecallHandle {
 
     /// Parses the result of [`RecallHandle::encode`]; `None` if it is not a handle.
     pub fn decode(text: &str) -> Option<RecallHandle> {
-        let text = String::from_utf8(from_base64(text)?).ok()?;
+        let text = String::from_utf8(URL_SAFE.decode(text).ok()?).ok()?;
         let ["v1", topic, broker_name, time, id] = text.splitn(5, ' ').collect::<Vec<_>>()[..] else {
             return None;
         };
@@ -65,18 +70,6 @@ impl RecallHandle {
     }
 }
 
-/// Decodes URL-safe Base64. Unlike the `base64` crate, it accepts any padding and ignores an incomplete last byte.
-fn from_base64(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    for group in text.trim_end_matches('=').as_bytes().chunks(4) {
-        let add =
-            |bits: u32, digit| Some(bits << 6 | ALPHABET.iter().position(|known| known == digit)? as u32);
-        let bits = group.iter().try_fold(0, add)? << (6 * (4 - group.len()));
-        bytes.extend(&bits.to_be_bytes()[1..group.len()]);
-    }
-    Some(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -89,6 +82,7 @@ mod tests {
             let handle =
                 RecallHandle { topic: "T".into(), broker_name: "b".into(), due_ms: 1000, id: id.into() };
             assert_eq!(handle.encode(), text);
+            assert_eq!(RecallHandle::decode(text.trim_end_matches('=')).as_ref(), Some(&handle));
             assert_eq!(RecallHandle::decode(text), Some(handle));
         }
         for wrong in ["", "v1 T b 1001", "v2 T b 1001 A", "v1 T b soon A", "v1 T b 1001 A\u{2}B"] {
