@@ -5,7 +5,6 @@
 //! Clients must present the admin token. This module only does the routing; the process provides the responses through
 //! a trait.
 
-use std::hint::black_box;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -21,6 +20,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use parking_lot::Mutex;
 use remoting::LogRateLimiter;
+use subtle::ConstantTimeEq;
 use tls::{Port, Tls};
 use tokio::net::TcpListener;
 use tracing::info;
@@ -276,8 +276,7 @@ async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
 
 /// Compares tokens in constant time: the duration does not depend on the position of the first difference.
 pub fn constant_time_eq(expected: &[u8], given: &[u8]) -> bool {
-    let differences = std::iter::zip(expected, given).fold(0, |all, (a, b)| black_box(all | (a ^ b)));
-    expected.len() == given.len() && differences == 0
+    expected.ct_eq(given).into()
 }
 
 fn text_response(status: StatusCode, reason: &str) -> Response {
