@@ -210,7 +210,8 @@ impl Login {
     }
 
     fn connector(&self) -> anyhow::Result<Connector> {
-        let read = |file: &Path| std::fs::read(file).with_context(|| format!("read {}", file.display()));
+        let read =
+            |file: &Path| manifest_file::text(file).with_context(|| format!("read {}", file.display()));
         let identity = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Some((read(cert)?, read(key)?)),
             (None, None) => None,
@@ -223,8 +224,8 @@ impl Login {
             );
             return Ok(Connector::default());
         };
-        let identity = identity.as_ref().map(|(cert, key)| (&cert[..], &key[..]));
-        Connector::client(&read(ca)?, identity, self.server_name.as_deref())
+        let identity = identity.as_ref().map(|(cert, key)| (cert.as_bytes(), key.as_bytes()));
+        Connector::client(read(ca)?.as_bytes(), identity, self.server_name.as_deref())
             .with_context(|| format!("set up TLS with the CA in {}", ca.display()))
     }
 }

@@ -38,7 +38,7 @@ pub fn text(file: &Path) -> anyhow::Result<String> {
 
 /// Also converts lines that end with a carriage return only, which `str::lines` would read as one line.
 fn decode(bytes: &[u8]) -> anyhow::Result<String> {
-    let text = manifest::encoding::decode(bytes).map_err(anyhow::Error::msg)?;
+    let text = manifest::encoding::decode(bytes)?;
     Ok(if text.trim_end().contains('\n') { text } else { text.replace("\r\n", "\n").replace('\r', "\n") })
 }
 

@@ -170,7 +170,7 @@ impl Settings {
     fn reload_token(&self) -> Result<(), String> {
         let Some(file) = &self.config.token_file else { return Ok(()) };
         let token = read_token(file).map_err(|e| format!("read adminTokenFile={}: {e}", file.display()))?;
-        *self.token.write() = Some(String::from_utf8_lossy(&token).into_owned());
+        *self.token.write() = Some(token);
         Ok(())
     }
 

@@ -150,7 +150,8 @@ fn login(arguments: &Arguments) -> anyhow::Result<Login> {
         (Some(LoginAs::Users), ..) => Login::Users,
         (_, Some(file), _) => Login::Password(file.clone()),
         (.., Some(file)) => {
-            let key = std::fs::read_to_string(file)
+            let key = std::fs::read(file)
+                .and_then(manifest::encoding::decode)
                 .with_context(|| format!("read the key in {}", file.display()))?;
             Login::Key(key.trim().to_owned())
         }

@@ -72,6 +72,7 @@ impl Codec {
     /// # Errors
     /// There is no key, or one is too short.
     pub fn with_keys(text: &str) -> std::result::Result<Codec, String> {
+        // Decoding removes only one mark. A second one has never been a part of the key, which must not change.
         let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
         let secrets: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
         if secrets.is_empty() || secrets.iter().any(|secret| secret.chars().count() < MIN_KEY_CHARS) {

@@ -1,6 +1,7 @@
 //! Where an archive is, and how to access it.
 
 use settings::archive_url::Url;
+use settings::encoding::decode;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -46,7 +47,7 @@ impl Location {
     /// [`Error::Key`].
     pub fn codec(&self) -> Result<Codec> {
         let Some(path) = &self.key_file else { return Ok(Codec::default()) };
-        let keys = std::fs::read_to_string(path).map_err(|e| e.to_string());
+        let keys = std::fs::read(path).and_then(decode).map_err(|e| e.to_string());
         keys.and_then(|keys| Codec::with_keys(&keys))
             .map_err(|why| Error::Key(format!("read the encryption keys {}: {why}", path.display())))
     }

@@ -139,7 +139,7 @@ fn is_permission_denial(remark: &str, user: &str) -> bool {
 }
 
 fn read_password(file: &Path) -> std::result::Result<String, StartError> {
-    let problem = match std::fs::read_to_string(file) {
+    let problem = match std::fs::read(file).and_then(manifest::encoding::decode) {
         Ok(text) if text.trim().len() >= MIN_PASSWORD => return Ok(text.trim().to_owned()),
         Ok(_) => format!("it is too short; give it at least {MIN_PASSWORD} characters"),
         Err(error) => error.to_string(),

@@ -86,7 +86,9 @@ impl TrustedHeader {
                 file = file.display()
             ))
         };
-        let text = std::fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
+        let text = std::fs::read(file)
+            .and_then(manifest::encoding::decode)
+            .map_err(|error| failed(error.to_string()))?;
         let users = Credentials::parse_lines(&text).map_err(|error| failed(error.to_string()))?;
         users.into_iter().next().ok_or_else(|| failed("it has no line name:secret".to_owned()))
     }

@@ -255,15 +255,15 @@ async fn check_token(
 /// Reads a token from its file. Blocks on disk I/O.
 ///
 /// # Errors
-/// The file cannot be read, is too large, or is empty.
-pub fn read_token(token: &Path) -> io::Result<Vec<u8>> {
-    let content = files::read(token, MAX_TOKEN_SIZE)?;
+/// The file cannot be read, is too large, is not text, or is empty.
+pub fn read_token(token: &Path) -> io::Result<String> {
+    let content = files::read_text(token, MAX_TOKEN_SIZE)?;
 
     let expected = content.trim_ascii();
     if expected.is_empty() {
         return Err(io::Error::other("the file is empty"));
     }
-    Ok(expected.to_vec())
+    Ok(expected.to_owned())
 }
 
 async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
@@ -271,7 +271,7 @@ async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
     let expected = tokio::task::spawn_blocking(move || read_token(&token)).await??;
     let given = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
     let given = given.and_then(|value| value.strip_prefix(b"Bearer "));
-    Ok(given.is_some_and(|given| constant_time_eq(&expected, given.trim_ascii())))
+    Ok(given.is_some_and(|given| constant_time_eq(expected.as_bytes(), given.trim_ascii())))
 }
 
 /// Compares tokens in constant time: the duration does not depend on the position of the first difference.

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use settings::encoding::decode;
+
 /// Reads a file that has at most `limit` bytes. Blocks.
 ///
 /// # Errors
@@ -19,12 +21,12 @@ pub fn read(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-/// As [`read`], for UTF-8 text.
+/// As [`read`], for a text file.
 ///
 /// # Errors
-/// As [`read`], or the file is not UTF-8.
+/// As [`read`], or the file is not [valid text](decode).
 pub fn read_text(path: &Path, limit: usize) -> io::Result<String> {
-    io::read_to_string(read(path, limit)?.as_slice())
+    read(path, limit).and_then(decode)
 }
 
 /// The permissions of the new file.
@@ -79,6 +81,15 @@ mod tests {
 
         assert_eq!(read_text(file.path(), 6).unwrap(), "订单");
         assert_eq!(read_text(file.path(), 4).unwrap_err().to_string(), "it has more than 4 bytes");
+    }
+
+    #[test]
+    fn a_byte_order_mark_is_not_a_part_of_the_text() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for bytes in [&b"\xef\xbb\xbfa:b"[..], b"\xff\xfea\0:\0b\0"] {
+            fs::write(&file, bytes).unwrap();
+            assert_eq!(read_text(file.path(), 8).unwrap(), "a:b");
+        }
     }
 
     #[test]

@@ -8,7 +8,6 @@
 //! | [`cluster`] | the types of a manifest; their doc comments become the field reference |
 //! | [`documents`] | the custom resources for topics, consumer groups and users |
 //! | [`crd`] | the CustomResourceDefinition, generated from the types, and its CEL rules |
-//! | [`encoding`] | decoding of UTF-8 and UTF-16 files |
 //! | `parse` | YAML parsing; [`load`] is the entry point |
 //! | `normalize` | conversion of quantities and settings to their canonical form |
 //! | `null_keys` | detection of typos that YAML reads as a key without a value |
@@ -32,7 +31,6 @@ pub mod config_keys;
 pub mod crd;
 mod defaults;
 pub mod documents;
-pub mod encoding;
 mod members;
 mod normalize;
 mod null_keys;
@@ -62,7 +60,7 @@ pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,
 };
-pub use settings::{archive_url, features, may_have_credentials, relay_ports};
+pub use settings::{archive_url, encoding, features, may_have_credentials, relay_ports};
 pub use validate::listeners::has_secure_port;
 pub use validate::update::{check_change, check_edit, volume_conflict};
 pub use validate::{Times, Validated, validate};

@@ -7,6 +7,7 @@
 //! | `table` | the syntax of a table, and the kinds of values |
 //! | `binding` | reading and printing the fields of a server's `Config` |
 //! | `keys` | the rows as the manifest uses them |
+//! | [`encoding`] | the decoding of every text file that users write |
 //! | `properties` | the `.properties` text format |
 //! | `reader` | conversion of key-value pairs to typed values, and the resulting errors |
 //! | `unknown` | keys that a server does not read: misspellings, and Apache RocketMQ's settings without effect |
@@ -21,6 +22,7 @@
 pub mod archive_url;
 mod binding;
 mod credentials;
+pub mod encoding;
 mod environment;
 pub mod features;
 mod keys;

@@ -323,7 +323,7 @@ fn remove_internals(group: &mut Group, system_topics: &BTreeSet<String>) {
 /// Reads a file of `mqadmin exportMetadata`.
 pub fn exported(file: &Path) -> anyhow::Result<Group> {
     let read = || {
-        let bytes = std::fs::read(file)?;
+        let bytes = std::fs::read(file).and_then(manifest::encoding::decode)?.into_bytes();
         let topics = TopicConfigSerializeWrapper::decode(&bytes)?.topic_config_table;
         let groups = SubscriptionGroupWrapper::decode(&bytes)?.into_groups();
         anyhow::ensure!(!topics.is_empty() || !groups.is_empty(), "it has no topics and no consumer groups");

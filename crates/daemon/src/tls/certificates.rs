@@ -143,5 +143,7 @@ fn reload<T, const N: usize>(
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    files::read(path, MAX_FILE_SIZE).map_err(|e| format!("read {}: {e}", path.display()))
+    files::read_text(path, MAX_FILE_SIZE)
+        .map(String::into_bytes)
+        .map_err(|e| format!("read {}: {e}", path.display()))
 }

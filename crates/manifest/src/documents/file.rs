@@ -142,7 +142,7 @@ fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
 }
 
 fn decode(base64: &Value) -> Option<String> {
-    crate::encoding::decode(&ByteString::deserialize(base64).ok()?.0).ok()
+    crate::encoding::decode(ByteString::deserialize(base64).ok()?.0).ok()
 }
 
 /// Returns whether `key` is a valid Secret key. Keys are used as file names.

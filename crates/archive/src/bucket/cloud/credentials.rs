@@ -1,6 +1,7 @@
 //! Reads the credentials and the CA file of a location.
 
 use settings::archive_url::Provider;
+use settings::encoding::decode;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -50,7 +51,7 @@ impl Credentials {
             return Err(missing(directory, &names.join(" or ")));
         }
         let read_ca = |path: &Path| {
-            let text = std::fs::read_to_string(path).map(|text| clean(&text).to_owned());
+            let text = std::fs::read(path).and_then(decode);
             text.map_err(|e| format!("read the CA file {}: {e}", path.display()))
         };
         Ok(Credentials { values, authorities: location.ca_file.as_deref().map(read_ca).transpose()? })
@@ -63,14 +64,16 @@ impl Credentials {
 
 /// Returns an environment variable, unless it is empty.
 pub(super) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().map(|value| clean(&value).to_owned()).filter(|value| !value.is_empty())
+    // A variable from a Secret has the bytes of a file, with any byte order mark.
+    let value = decode(std::env::var(name).ok()?).ok()?;
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
 fn read_value(directory: Option<&Path>, name: &str) -> Result<Option<String>, String> {
     let value = match directory.map(|directory| directory.join(name)) {
         None => variable(name),
-        Some(path) => match std::fs::read_to_string(&path) {
-            Ok(text) => Some(clean(&text).to_owned()).filter(|value| !value.is_empty()),
+        Some(path) => match std::fs::read(&path).and_then(decode) {
+            Ok(text) => Some(text.trim().to_owned()).filter(|value| !value.is_empty()),
             Err(e) if e.kind() == ErrorKind::NotFound => None,
             Err(e) => return Err(format!("read the credential {}: {e}", path.display())),
         },
@@ -82,11 +85,6 @@ fn read_value(directory: Option<&Path>, name: &str) -> Result<Option<String>, St
     } else {
         Err(format!("{name} contains a space, a line break or a non-ASCII character; copy it again"))
     }
-}
-
-/// Removes what editors and `echo` add.
-fn clean(text: &str) -> &str {
-    text.trim_start_matches('\u{feff}').trim()
 }
 
 fn missing(directory: Option<&Path>, names: &str) -> String {
