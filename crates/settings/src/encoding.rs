@@ -10,12 +10,22 @@ use encoding_rs::UTF_8;
 /// # Errors
 /// The bytes are not valid text. The message has the line and the remedy, and the caller adds the file's name.
 pub fn decode(bytes: impl AsRef<[u8]>) -> io::Result<String> {
-    let (text, encoding, is_malformed) = UTF_8.decode(bytes.as_ref());
+    try_decode(bytes.as_ref()).map_err(|malformed| io::Error::new(ErrorKind::InvalidData, malformed))
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("line {line} is not valid {encoding}; save the file as UTF-8")]
+pub(crate) struct Malformed {
+    pub(crate) line: usize,
+    encoding: &'static str,
+}
+
+pub(crate) fn try_decode(bytes: &[u8]) -> Result<String, Malformed> {
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
     if is_malformed {
         let valid = text.chars().take_while(|letter| *letter != char::REPLACEMENT_CHARACTER);
         let line = valid.filter(|letter| *letter == '\n').count() + 1;
-        let message = format!("line {line} is not valid {}; save the file as UTF-8", encoding.name());
-        return Err(io::Error::new(ErrorKind::InvalidData, message));
+        return Err(Malformed { line, encoding: encoding.name() });
     }
 
     Ok(text.into_owned())

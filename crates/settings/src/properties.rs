@@ -1,9 +1,9 @@
 //! Parser and writer for the `java.util.Properties` text format: `key=value` lines, `#` and `!` comments, `\` escapes
 //! and continuation lines.
 
-use std::borrow::Cow;
 use std::fmt::Write;
 
+use crate::encoding::try_decode;
 use crate::unknown::critical_key_like;
 
 /// A line that is not a setting.
@@ -16,15 +16,20 @@ pub struct SyntaxError {
     pub problem: &'static str,
 }
 
-/// Parses settings that a running server receives, in the order of the text.
+/// Parses settings that a running server receives, in the order of the text. The bytes are decoded as a file is.
 ///
 /// Unlike [`parse_startup`], it rejects a line without a key or without a separator. Such a text may be truncated, and
 /// the server has working settings to keep.
 ///
 /// # Errors
 /// The first invalid line.
-pub fn parse(text: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>, SyntaxError> {
-    parse_lines(text.as_ref(), |line| match parse_line(line)? {
+pub fn parse(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>, SyntaxError> {
+    let text = try_decode(bytes.as_ref()).map_err(|malformed| SyntaxError {
+        line: malformed.line,
+        problem: "it has invalid bytes; use UTF-8",
+    })?;
+
+    parse_lines(&text, |line| match parse_line(line)? {
         (_, None) => Err(NO_SEPARATOR),
         (key, _) if key.is_empty() => Err("no key before the `=`"),
         (key, Some(value)) => Ok((key, value)),
@@ -33,14 +38,14 @@ pub fn parse(text: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>
 
 /// Parses the file that a server starts with, by the rules of `Properties.load`, in the order of the text.
 ///
-/// The differences from Java all concern mistakes that are hard to see. A byte-order mark and whitespace after a value
-/// are ignored, every Unicode space counts as whitespace, and a line that is valid UTF-8 is read as UTF-8. A word
-/// without a value is rejected if it is evidently a setting with a wrong or missing separator.
+/// The differences from Java all concern mistakes that are hard to see. Whitespace after a value is ignored, and every
+/// Unicode space counts as whitespace. A word without a value is rejected if it is evidently a setting with a wrong or
+/// missing separator.
 ///
 /// # Errors
 /// The first invalid line.
-pub fn parse_startup(bytes: &[u8]) -> Result<Vec<(String, String)>, SyntaxError> {
-    parse_lines(bytes, |line| match parse_line(line)? {
+pub fn parse_startup(text: &str) -> Result<Vec<(String, String)>, SyntaxError> {
+    parse_lines(text, |line| match parse_line(line)? {
         _ if has_full_width_separator(line) => {
             Err("the separator after the key is a full-width character (U+FF1A or U+FF1D); type `=` instead")
         }
@@ -80,11 +85,11 @@ pub fn write(pairs: &[(String, String)]) -> String {
 const NO_SEPARATOR: &str = "no `=` between key and value";
 
 fn parse_lines(
-    bytes: &[u8],
+    text: &str,
     parse: impl Fn(&str) -> Result<(String, String), &'static str>,
 ) -> Result<Vec<(String, String)>, SyntaxError> {
     let mut pairs = Vec::new();
-    let mut lines = physical_lines(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)).enumerate();
+    let mut lines = text.lines().flat_map(|line| line.split('\r')).enumerate();
     while let Some((index, first)) = lines.next() {
         let first = first.trim_start();
         // A lone backslash continues nothing, so the next line may still be a comment.
@@ -96,24 +101,15 @@ fn parse_lines(
             logical.pop();
             logical.push_str(lines.next().unwrap_or_default().1.trim_start());
         }
-        // UTF-16 has a zero byte next to every ASCII character.
+        // UTF-16 without a byte order mark is valid UTF-8, in which every key would be unknown.
         let pair = if logical.contains('\0') {
-            Err("the file is UTF-16 or binary; save it as UTF-8")
+            Err("the file is binary, or UTF-16 without a byte order mark; save it as UTF-8")
         } else {
             parse(&logical)
         };
         pairs.push(pair.map_err(|problem| SyntaxError { line: index + 1, problem })?);
     }
     Ok(pairs)
-}
-
-/// Splits at `\n`, `\r` and `\r\n`. A line that is not UTF-8 is decoded as Latin-1, as Java decodes every line.
-fn physical_lines(bytes: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
-    let lines = bytes.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-    lines.flat_map(|line| line.split(|byte| *byte == b'\r')).map(|line| match std::str::from_utf8(line) {
-        Ok(text) => Cow::Borrowed(text),
-        Err(_) => line.iter().copied().map(char::from).collect(),
-    })
 }
 
 fn ends_with_continuation(line: &str) -> bool {
@@ -134,10 +130,8 @@ fn first_word(line: &str) -> &str {
 }
 
 fn has_full_width_separator(line: &str) -> bool {
-    // The last two are the same characters in GBK, decoded as Latin-1.
-    let (key, separators) = (first_word(line), ["\u{ff1a}", "\u{ff1d}", "\u{a3}\u{ba}", "\u{a3}\u{bd}"]);
-    !key.is_empty()
-        && separators.iter().any(|separator| line[key.len()..].trim_start().starts_with(separator))
+    let key = first_word(line);
+    !key.is_empty() && line[key.len()..].trim_start().starts_with(['\u{ff1a}', '\u{ff1d}'])
 }
 
 // Returns the position of the first unescaped separator.
@@ -218,18 +212,18 @@ mod tests {
 
     #[test]
     fn a_mistyped_separator_never_leaves_a_setting_at_its_default() {
-        let lines: [&[u8]; 6] = [
-            b"aclMode\xa3\xbaenforce",
-            b"flushDiskType\xa3\xbdSYNC_FLUSH",
-            b"flushDiskType-SYNC_FLUSH",
-            "aclMode\u{ff1a}enforce #x".as_bytes(),
-            "brokerName \u{ff1d} broker-a".as_bytes(),
-            "storePathRootDir \u{ff1a} /data/store".as_bytes(),
+        let lines = [
+            "aclMode\u{ff1a}enforce",
+            "flushDiskType\u{ff1d}SYNC_FLUSH",
+            "flushDiskType-SYNC_FLUSH",
+            "aclMode\u{ff1a}enforce #x",
+            "brokerName \u{ff1d} broker-a",
+            "storePathRootDir \u{ff1a} /data/store",
         ];
         for line in lines {
-            assert_eq!(parse_startup(line).map_err(|error| error.line), Err(1), "{}", line.escape_ascii());
+            assert_eq!(parse_startup(line).map_err(|error| error.line), Err(1), "{line}");
         }
-        assert!(parse_startup("brokerName=\u{ff1a}".as_bytes()).is_ok());
+        assert!(parse_startup("brokerName=\u{ff1a}").is_ok());
     }
 
     fn pair(key: &str, value: &str) -> (String, String) {
@@ -256,42 +250,40 @@ mod tests {
     #[test]
     fn a_startup_file_follows_every_line_rule_of_java() {
         type Pairs = &'static [(&'static str, &'static str)];
-        let cases: [(&[u8], Pairs); 13] = [
-            (b"a=1\rb=2\r\nc=3\n\rd=4", &[("a", "1"), ("b", "2"), ("c", "3"), ("d", "4")]),
-            (b"#\xbc\xaf\xc8\xba\0\xff\na=1", &[("a", "1")]),
-            (b"# ends in \x95\\\na=1", &[("a", "1")]),
-            (b"a=caf\xe9", &[("a", "caf\u{e9}")]),
+        let cases: [(&str, Pairs); 13] = [
+            ("a=1\rb=2\r\nc=3\n\rd=4", &[("a", "1"), ("b", "2"), ("c", "3"), ("d", "4")]),
+            ("#集群\0\na=1", &[("a", "1")]),
+            ("# ends in 表\\\na=1", &[("a", "1")]),
+            ("a=caf\u{e9}", &[("a", "caf\u{e9}")]),
             (
-                b"<!--\nSee the License\n-->\na=1",
+                "<!--\nSee the License\n-->\na=1",
                 &[("<!--", ""), ("See", "the License"), ("-->", ""), ("a", "1")],
             ),
-            (b"=====\n[broker]", &[("", "===="), ("[broker]", "")]),
-            (b"a=1\\\r\n  #2\\\n\nb=3", &[("a", "1#2"), ("b", "3")]),
-            (b"\\\n#a=1\nb=2\\", &[("b", "2")]),
-            (b"a=1\\\\\nb=2", &[("a", "1\\"), ("b", "2")]),
-            (b"\x0c a \t:\x0c = b", &[("a", "= b")]),
-            (b"a\\=\\ b\\:=\\q", &[("a= b:", "q")]),
-            (b"a=\\u00\\\n e9\\ud83d\\ude00", &[("a", "\u{e9}\u{1f600}")]),
-            (b"a = b # c", &[("a", "b # c")]),
+            ("=====\n[broker]", &[("", "===="), ("[broker]", "")]),
+            ("a=1\\\r\n  #2\\\n\nb=3", &[("a", "1#2"), ("b", "3")]),
+            ("\\\n#a=1\nb=2\\", &[("b", "2")]),
+            ("a=1\\\\\nb=2", &[("a", "1\\"), ("b", "2")]),
+            ("\x0c a \t:\x0c = b", &[("a", "= b")]),
+            ("a\\=\\ b\\:=\\q", &[("a= b:", "q")]),
+            ("a=\\u00\\\n e9\\ud83d\\ude00", &[("a", "\u{e9}\u{1f600}")]),
+            ("a = b # c", &[("a", "b # c")]),
         ];
-        for (bytes, expected) in cases {
+        for (text, expected) in cases {
             let expected: Vec<_> = expected.iter().map(|(key, value)| pair(key, value)).collect();
-            assert_eq!(parse_startup(bytes), Ok(expected), "{}", bytes.escape_ascii());
+            assert_eq!(parse_startup(text), Ok(expected), "{text:?}");
         }
     }
 
     #[test]
     fn a_startup_file_is_rejected_where_java_would_silently_drop_a_setting() {
-        let utf16: Vec<u8> = "#c\r\na=1".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let cases: [(&[u8], &str); 5] = [
-            ("a=1\nlistenPort\u{ff1d}1".as_bytes(), "line 2: the separator after the key is a full-width"),
-            ("brokerName\u{ff1a}a".as_bytes(), "line 1: the separator after the key is a full-width"),
-            (b"flushDiskType\nSYNC_FLUSH", "line 1: no `=` between key and value"),
-            (&utf16, "line 2: the file is UTF-16"),
-            (&[b"\xff\xfe", &utf16[..]].concat(), "line 1: the file is UTF-16"),
+        let cases: [(&str, &str); 4] = [
+            ("a=1\nlistenPort\u{ff1d}1", "line 2: the separator after the key is a full-width"),
+            ("brokerName\u{ff1a}a", "line 1: the separator after the key is a full-width"),
+            ("flushDiskType\nSYNC_FLUSH", "line 1: no `=` between key and value"),
+            ("a\0=\x001\0", "line 1: the file is binary, or UTF-16 without a byte order mark"),
         ];
-        for (bytes, expected) in cases {
-            let error = parse_startup(bytes).unwrap_err().to_string();
+        for (text, expected) in cases {
+            let error = parse_startup(text).unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }
     }
@@ -312,6 +304,12 @@ mod tests {
             parse("\u{feff}brokerClusterName=Orders\n").unwrap(),
             [pair("brokerClusterName", "Orders")]
         );
+    }
+
+    #[test]
+    fn invalid_bytes_are_not_read_as_other_letters() {
+        let expected = SyntaxError { line: 2, problem: "it has invalid bytes; use UTF-8" };
+        assert_eq!(parse(b"a=1\nb=caf\xe9"), Err(expected));
     }
 
     #[test]

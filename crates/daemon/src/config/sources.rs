@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use settings::encoding::decode;
 use settings::{ENV_PREFIX, SyntaxError};
 
 /// An error while collecting settings.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The file is missing or unreadable.
+    /// The file is missing, unreadable or not text.
     #[error("read configuration {}: {source}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
-        /// The OS error.
+        /// The cause.
         source: std::io::Error,
     },
     /// The file starts like JSON, but is not valid.
@@ -71,30 +72,29 @@ pub(crate) fn reload(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
 }
 
 pub(super) fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
-    let bytes = read(path)?;
-    match as_json(&bytes) {
+    let text = read(path)?;
+    match as_json(&text) {
         Some(json) => parse_json(json).map_err(|problem| LoadError::Json { path: path.to_owned(), problem }),
-        None => settings::parse_startup(&bytes)
+        None => settings::parse_startup(&text)
             .map_err(|source| LoadError::Syntax { path: path.to_owned(), source }),
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
-    std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+pub(super) fn read(path: &Path) -> Result<String, LoadError> {
+    std::fs::read(path).and_then(decode).map_err(|source| LoadError::Read { path: path.to_owned(), source })
 }
 
-/// Returns the text after any byte-order mark and leading comments, if it starts like a JSON object.
-pub(super) fn as_json(bytes: &[u8]) -> Option<&[u8]> {
-    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+/// Returns the text after any leading comments, if it starts like a JSON object.
+pub(super) fn as_json(text: &str) -> Option<&str> {
     let is_comment =
-        |line: &&[u8]| matches!(line.trim_ascii_start().first(), None | Some(b'#' | b'/' | b'*'));
-    let skipped = text.split_inclusive(|byte| *byte == b'\n').take_while(is_comment).map(<[u8]>::len).sum();
-    Some(&text[skipped..]).filter(|rest| rest.trim_ascii_start().starts_with(b"{"))
+        |line: &&str| matches!(line.trim_ascii_start().chars().next(), None | Some('#' | '/' | '*'));
+    let skipped = text.split_inclusive('\n').take_while(is_comment).map(str::len).sum();
+    Some(&text[skipped..]).filter(|rest| rest.trim_ascii_start().starts_with('{'))
 }
 
 /// Parses the format of Apache RocketMQ's `rmq-proxy.json`.
-fn parse_json(text: &[u8]) -> Result<Vec<(String, String)>, String> {
-    let object = protocol::json::parse(text).map_err(|error| error.to_string())?;
+fn parse_json(text: &str) -> Result<Vec<(String, String)>, String> {
+    let object = protocol::json::parse(text.as_bytes()).map_err(|error| error.to_string())?;
     let given = object.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let pairs = given.map(|(key, value)| match value.as_str() {
         Some(text) => (key.clone(), text.trim().to_owned()),
@@ -127,16 +127,24 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_json_or_properties_with_comments_in_any_encoding() {
+    fn a_file_is_json_or_properties_in_utf8_or_utf16() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let read = |bytes: &[u8]| {
             std::fs::write(&file, bytes).unwrap();
             read_file(file.path()).map(|pairs| settings::write(&pairs)).map_err(|error| error.to_string())
         };
-        assert_eq!(read(b"#\xbc\xaf\xc8\xba\na=1\nb=x y").unwrap(), "a=1\nb=x y\n");
+        assert_eq!(read("#集群\na=1\nb=x y".as_bytes()).unwrap(), "a=1\nb=x y\n");
         assert_eq!(read(b"\xef\xbb\xbf\n{\"a\": 1, \"b\": \"x y\", \"c\": null}").unwrap(), "a=1\nb=x y\n");
         assert_eq!(read(b"// proxy\n{\"a\": true}").unwrap(), "a=true\n");
         assert!(read(b"{\"a\": ").unwrap_err().starts_with("read configuration "));
-        assert!(read(b"\xff\xfea\0=\x001\0").unwrap_err().ends_with("UTF-16 or binary; save it as UTF-8"));
+        assert_eq!(read(b"\xff\xfea\0=\x001\0").unwrap(), "a=1\n");
+
+        let expected = format!(
+            "read configuration {}: line 2 is not valid UTF-8; save the file as UTF-8",
+            file.path().display()
+        );
+        for gbk in [&b"a=1\naclMode\xa3\xbaenforce"[..], b"{\n\"a\": \"\xbc\xaf\"}", b"a=1\n#\xbc\xaf"] {
+            assert_eq!(read(gbk).unwrap_err(), expected);
+        }
     }
 }
