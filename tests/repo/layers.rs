@@ -55,7 +55,6 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "local",
         &[
-            "archive",
             "manifest",
             "planner",
             "client",
