@@ -266,9 +266,17 @@ pub fn read_token(token: &Path) -> io::Result<String> {
     Ok(expected.to_owned())
 }
 
-async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
+/// Calls [`read_token`] on a thread that may block.
+///
+/// # Errors
+/// Those of [`read_token`].
+pub async fn load_token(token: &Path) -> io::Result<String> {
     let token = token.to_owned();
-    let expected = tokio::task::spawn_blocking(move || read_token(&token)).await??;
+    tokio::task::spawn_blocking(move || read_token(&token)).await?
+}
+
+async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
+    let expected = load_token(token).await?;
     let given = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
     let given = given.and_then(|value| value.strip_prefix(b"Bearer "));
     Ok(given.is_some_and(|given| constant_time_eq(expected.as_bytes(), given.trim_ascii())))

@@ -143,8 +143,6 @@ fn encode(request: &exchange::Request) -> (RequestCode, Vec<u8>) {
 /// Reads the admin token. Done for each request, so that a rotated token applies immediately.
 async fn token(context: &RoleContext) -> Result<String, ControllerError> {
     let Some(path) = &context.config.admin_token_file else { return Ok(String::new()) };
-    match tokio::fs::read_to_string(path).await {
-        Ok(text) => Ok(text.trim().to_owned()),
-        Err(e) => Err(ControllerError::Rejected(format!("read adminTokenFile={}: {e}", path.display()))),
-    }
+    let token = daemon::admin::load_token(path).await;
+    token.map_err(|e| ControllerError::Rejected(format!("read adminTokenFile={}: {e}", path.display())))
 }
