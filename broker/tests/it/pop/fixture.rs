@@ -197,8 +197,7 @@ impl Fixture {
 
     fn changed_handle<'a>(&self, got: &'a Delivery, to: &ChangeInvisibleTime) -> Option<Handle<'a>> {
         let context = &self.broker.pop_context;
-        let (new, _) =
-            ack::change(&context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
+        let (new, _) = ack::change(context, &got.request(), to, ack::Extensions::default(), self.now).ok()?;
         Some(Handle { popped_ms: new.pop_time, invisible_ms: new.invisible_time, ..got.handle() })
     }
 
