@@ -10,25 +10,37 @@ use encoding_rs::UTF_8;
 /// # Errors
 /// The bytes are not valid text. The message has the line and the remedy, and the caller adds the file's name.
 pub fn decode(bytes: impl AsRef<[u8]>) -> io::Result<String> {
-    try_decode(bytes.as_ref()).map_err(|malformed| io::Error::new(ErrorKind::InvalidData, malformed))
+    let decoded = Decoded::new(bytes.as_ref());
+
+    match decoded.text.split('\n').position(|line| decoded.is_damaged(line)) {
+        None => Ok(decoded.text),
+        Some(index) => {
+            let message =
+                format!("line {} is not valid {}; save the file as UTF-8", index + 1, decoded.encoding);
+            Err(io::Error::new(ErrorKind::InvalidData, message))
+        }
+    }
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("line {line} is not valid {encoding}; save the file as UTF-8")]
-pub(crate) struct Malformed {
-    pub(crate) line: usize,
+/// A text whose invalid bytes have been replaced, for formats whose comments may be in any encoding.
+pub struct Decoded {
+    /// The text, with U+FFFD for invalid bytes.
+    pub text: String,
     encoding: &'static str,
+    is_malformed: bool,
 }
 
-pub(crate) fn try_decode(bytes: &[u8]) -> Result<String, Malformed> {
-    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
-    if is_malformed {
-        let valid = text.chars().take_while(|letter| *letter != char::REPLACEMENT_CHARACTER);
-        let line = valid.filter(|letter| *letter == '\n').count() + 1;
-        return Err(Malformed { line, encoding: encoding.name() });
+impl Decoded {
+    /// Decodes like [`decode`], and leaves it to the caller to reject the parts that matter.
+    pub fn new(bytes: &[u8]) -> Decoded {
+        let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+        Decoded { text: text.into_owned(), encoding: encoding.name(), is_malformed }
     }
 
-    Ok(text.into_owned())
+    /// Returns whether a part of the text stands for invalid bytes.
+    pub fn is_damaged(&self, part: &str) -> bool {
+        self.is_malformed && part.contains(char::REPLACEMENT_CHARACTER)
+    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use crate::encoding::try_decode;
+use crate::encoding::Decoded;
 use crate::unknown::critical_key_like;
 
 /// A line that is not a setting.
@@ -24,12 +24,7 @@ pub struct SyntaxError {
 /// # Errors
 /// The first invalid line.
 pub fn parse(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>, SyntaxError> {
-    let text = try_decode(bytes.as_ref()).map_err(|malformed| SyntaxError {
-        line: malformed.line,
-        problem: "it has invalid bytes; use UTF-8",
-    })?;
-
-    parse_lines(&text, |line| match parse_line(line)? {
+    parse_lines(bytes.as_ref(), |line| match parse_line(line)? {
         (_, None) => Err(NO_SEPARATOR),
         (key, _) if key.is_empty() => Err("no key before the `=`"),
         (key, Some(value)) => Ok((key, value)),
@@ -44,8 +39,8 @@ pub fn parse(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)
 ///
 /// # Errors
 /// The first invalid line.
-pub fn parse_startup(text: &str) -> Result<Vec<(String, String)>, SyntaxError> {
-    parse_lines(text, |line| match parse_line(line)? {
+pub fn parse_startup(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String, String)>, SyntaxError> {
+    parse_lines(bytes.as_ref(), |line| match parse_line(line)? {
         _ if has_full_width_separator(line) => {
             Err("the separator after the key is a full-width character (U+FF1A or U+FF1D); type `=` instead")
         }
@@ -84,12 +79,14 @@ pub fn write(pairs: &[(String, String)]) -> String {
 
 const NO_SEPARATOR: &str = "no `=` between key and value";
 
+/// Comments may be in any encoding, because many files for Apache RocketMQ have them in GBK.
 fn parse_lines(
-    text: &str,
+    bytes: &[u8],
     parse: impl Fn(&str) -> Result<(String, String), &'static str>,
 ) -> Result<Vec<(String, String)>, SyntaxError> {
+    let decoded = Decoded::new(bytes);
     let mut pairs = Vec::new();
-    let mut lines = text.lines().flat_map(|line| line.split('\r')).enumerate();
+    let mut lines = decoded.text.lines().flat_map(|line| line.split('\r')).enumerate();
     while let Some((index, first)) = lines.next() {
         let first = first.trim_start();
         // A lone backslash continues nothing, so the next line may still be a comment.
@@ -104,6 +101,8 @@ fn parse_lines(
         // UTF-16 without a byte order mark is valid UTF-8, in which every key would be unknown.
         let pair = if logical.contains('\0') {
             Err("the file is binary, or UTF-16 without a byte order mark; save it as UTF-8")
+        } else if decoded.is_damaged(&logical) {
+            Err("it is not valid UTF-8; save the file as UTF-8")
         } else {
             parse(&logical)
         };
@@ -307,9 +306,17 @@ mod tests {
     }
 
     #[test]
-    fn invalid_bytes_are_not_read_as_other_letters() {
-        let expected = SyntaxError { line: 2, problem: "it has invalid bytes; use UTF-8" };
-        assert_eq!(parse(b"a=1\nb=caf\xe9"), Err(expected));
+    fn invalid_bytes_are_allowed_only_in_comments() {
+        let expected = SyntaxError { line: 2, problem: "it is not valid UTF-8; save the file as UTF-8" };
+        for bytes in [&b"a=1\nb=caf\xe9"[..], b"a=1\naclMode\xa3\xbaenforce", b"a=1\nb=\\\n\xbc\xaf"] {
+            assert_eq!(parse_startup(bytes).unwrap_err(), expected);
+            assert_eq!(parse(bytes).unwrap_err(), expected);
+        }
+
+        for bytes in [&b"#\xbc\xaf\xc8\xba\0\xff\na=1"[..], b"# ends in \x95\\\na=1", b"! \xe9\ra=1"] {
+            assert_eq!(parse_startup(bytes), Ok(vec![pair("a", "1")]), "{}", bytes.escape_ascii());
+        }
+        assert_eq!(parse("a=\u{fffd}"), Ok(vec![pair("a", "\u{fffd}")]));
     }
 
     #[test]

@@ -6,9 +6,10 @@ use std::path::PathBuf;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
 use settings::NAMESRV_ENV;
+use settings::encoding::Decoded;
 
 use super::given::Given;
-use super::sources::{LoadError, as_json, load, read, read_file};
+use super::sources::{LoadError, as_json, load, read_file};
 
 /// Whether a server takes `NAMESRV_ADDR` as the default of `namesrvAddr`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -121,7 +122,9 @@ impl StatelessArguments {
 /// # Errors
 /// The options ask for a broker in the proxy's process.
 pub fn from_mqproxy(words: impl IntoIterator<Item = OsString>) -> anyhow::Result<Vec<OsString>> {
-    let is_json = |file: &OsString| read(file.as_ref()).is_ok_and(|text| as_json(&text).is_some());
+    let is_json = |file: &OsString| {
+        std::fs::read(file).is_ok_and(|bytes| as_json(&Decoded::new(&bytes).text).is_some())
+    };
     let (mut words, mut translated) = (words.into_iter().peekable(), Vec::new());
     while let Some(word) = words.next() {
         match word.to_str() {

@@ -2,18 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use settings::encoding::decode;
+use settings::encoding::Decoded;
 use settings::{ENV_PREFIX, SyntaxError};
 
 /// An error while collecting settings.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The file is missing, unreadable or not text.
+    /// The file is missing or unreadable.
     #[error("read configuration {}: {source}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
-        /// The cause.
+        /// The OS error.
         source: std::io::Error,
     },
     /// The file starts like JSON, but is not valid.
@@ -72,16 +72,19 @@ pub(crate) fn reload(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
 }
 
 pub(super) fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
-    let text = read(path)?;
-    match as_json(&text) {
-        Some(json) => parse_json(json).map_err(|problem| LoadError::Json { path: path.to_owned(), problem }),
-        None => settings::parse_startup(&text)
+    let bytes = read(path)?;
+    let decoded = Decoded::new(&bytes);
+    match as_json(&decoded.text) {
+        Some(json) => {
+            parse_json(json, &decoded).map_err(|problem| LoadError::Json { path: path.to_owned(), problem })
+        }
+        None => settings::parse_startup(&bytes)
             .map_err(|source| LoadError::Syntax { path: path.to_owned(), source }),
     }
 }
 
-pub(super) fn read(path: &Path) -> Result<String, LoadError> {
-    std::fs::read(path).and_then(decode).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
+    std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
 }
 
 /// Returns the text after any leading comments, if it starts like a JSON object.
@@ -93,14 +96,19 @@ pub(super) fn as_json(text: &str) -> Option<&str> {
 }
 
 /// Parses the format of Apache RocketMQ's `rmq-proxy.json`.
-fn parse_json(text: &str) -> Result<Vec<(String, String)>, String> {
+fn parse_json(text: &str, file: &Decoded) -> Result<Vec<(String, String)>, String> {
     let object = protocol::json::parse(text.as_bytes()).map_err(|error| error.to_string())?;
     let given = object.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let pairs = given.map(|(key, value)| match value.as_str() {
         Some(text) => (key.clone(), text.trim().to_owned()),
         None => (key.clone(), value.to_string()),
     });
-    Ok(pairs.collect())
+    let pairs = Vec::from_iter(pairs);
+
+    match pairs.iter().find(|(key, value)| file.is_damaged(key) || file.is_damaged(value)) {
+        Some((key, _)) => Err(format!("the setting {key} is not valid UTF-8; save the file as UTF-8")),
+        None => Ok(pairs),
+    }
 }
 
 #[cfg(test)]
@@ -127,24 +135,26 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_json_or_properties_in_utf8_or_utf16() {
+    fn a_file_is_json_or_properties_with_comments_in_any_encoding() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let read = |bytes: &[u8]| {
             std::fs::write(&file, bytes).unwrap();
             read_file(file.path()).map(|pairs| settings::write(&pairs)).map_err(|error| error.to_string())
         };
-        assert_eq!(read("#集群\na=1\nb=x y".as_bytes()).unwrap(), "a=1\nb=x y\n");
+        assert_eq!(read(b"#\xbc\xaf\xc8\xba\na=1\nb=x y").unwrap(), "a=1\nb=x y\n");
         assert_eq!(read(b"\xef\xbb\xbf\n{\"a\": 1, \"b\": \"x y\", \"c\": null}").unwrap(), "a=1\nb=x y\n");
-        assert_eq!(read(b"// proxy\n{\"a\": true}").unwrap(), "a=true\n");
+        assert_eq!(read(b"// \xbc\xaf\n{\"a\": true}").unwrap(), "a=true\n");
         assert!(read(b"{\"a\": ").unwrap_err().starts_with("read configuration "));
         assert_eq!(read(b"\xff\xfea\0=\x001\0").unwrap(), "a=1\n");
 
-        let expected = format!(
-            "read configuration {}: line 2 is not valid UTF-8; save the file as UTF-8",
-            file.path().display()
-        );
-        for gbk in [&b"a=1\naclMode\xa3\xbaenforce"[..], b"{\n\"a\": \"\xbc\xaf\"}", b"a=1\n#\xbc\xaf"] {
-            assert_eq!(read(gbk).unwrap_err(), expected);
+        for (gbk, place) in
+            [(&b"a=1\naclMode\xa3\xbaenforce"[..], "line 2: it"), (b"{\"a\": \"\xbc\xaf\"}", "the setting a")]
+        {
+            let error = read(gbk).unwrap_err();
+            assert!(
+                error.ends_with(&format!("{place} is not valid UTF-8; save the file as UTF-8")),
+                "{error}"
+            );
         }
     }
 }
