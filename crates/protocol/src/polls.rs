@@ -44,7 +44,7 @@ impl Poll {
     /// Returns `None` for a request that must get an error instead of an empty response.
     pub fn of(frame: &FrameView<'_>) -> Option<Poll> {
         match frame.code() {
-            _ if is_from_gantry(frame) => None,
+            _ if !is_consumer_poll(frame) => None,
             RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
                 let pull = PullMessage::decode(&frame.header.ext).ok()?;
                 (pull.sys_flag & PULL_SUSPEND != 0).then_some(Poll::Pull { offset: pull.queue_offset })
