@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
-use planner::desired::last_accepted;
+use planner::last_accepted;
 use planner::observed::ObservedCluster;
 use planner::step::{Action, Disruption, FAILOVER_EVENT, Plan, Step, Waiting};
 use tokio::time::Instant;

@@ -5,12 +5,9 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::core::params::ListParams;
-use planner::desired::last_accepted;
+use planner::last_accepted;
 use planner::object::{Kind, ObjectRef};
-use planner::observed::{
-    Observation, Observed, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass,
-    OperatorSettings,
-};
+use planner::observed::{Observation, Observed, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass, OperatorSettings};
 use serde_json::Value;
 
 use super::operator_settings::operator_settings;

@@ -7,8 +7,10 @@ use std::net::SocketAddr;
 use futures::FutureExt;
 use futures::future::{BoxFuture, pending, ready};
 use parking_lot::Mutex;
-use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
-use planner::queue_lists::{ListChange, ObservedTopics};
+use planner::observed::{
+    ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedTopics,
+};
+use planner::queue_lists::ListChange;
 use planner::step::ControllerCommand;
 
 use crate::{AdminPort, DrainTarget, Groups, Members, MetadataCopy, NameServer, UpdateError};

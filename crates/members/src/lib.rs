@@ -43,8 +43,10 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use futures::future::BoxFuture;
-use planner::observed::{ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain};
-use planner::queue_lists::{ListChange, ObservedTopics};
+use planner::observed::{
+    ExclusiveMetadata, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedTopics,
+};
+use planner::queue_lists::ListChange;
 use planner::step::ControllerCommand;
 
 pub use caller::Caller;

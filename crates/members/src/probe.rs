@@ -7,9 +7,9 @@ use futures::StreamExt;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, OptionFuture, join_all, join3};
 use planner::observed::{
-    GroupState, GroupStatus, Observation, ObservedBroker, ObservedController, ObservedDrain, ObservedPod,
+    GroupState, GroupStatus, MasterTopics, Observation, ObservedBroker, ObservedController, ObservedDrain,
+    ObservedPod, ObservedTopics,
 };
-use planner::queue_lists::{MasterTopics, ObservedTopics};
 
 use crate::drain::QueryError;
 use crate::{AdminPort, Caller, DrainTarget, Master, Members, MetadataCopy, NameServer};

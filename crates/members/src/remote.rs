@@ -11,9 +11,10 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::observed::{
-    ExclusiveMetadata, GroupState, IdleGroup, Observation, ObservedBroker, ObservedController, ObservedDrain,
+    ExclusiveMetadata, GroupState, IdleGroup, LateReader, Observation, ObservedBroker, ObservedController,
+    ObservedDrain, ObservedTopics,
 };
-use planner::queue_lists::{LateReader, ListChange, ObservedTopics};
+use planner::queue_lists::ListChange;
 use planner::step::ControllerCommand;
 use protocol::bodies::route::MASTER_ID;
 use tokio::sync::Semaphore;

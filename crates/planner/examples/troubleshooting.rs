@@ -1,5 +1,5 @@
 //! Prints the troubleshooting page. `make generate` writes it to `docs/troubleshooting.md`.
 
 fn main() {
-    print!("{}", planner::status::reasons::page());
+    print!("{}", planner::reasons::page());
 }

@@ -1,5 +1,5 @@
 //! The Secret `<cluster>-access`, which every member mounts: its keys, the record of its contents, and the step that
-//! writes a Secret. `plan/access/` decides the contents.
+//! writes a Secret. `decisions/access/` decides the contents.
 //!
 //! Security modes, certificates and users share one Secret because the kubelet updates a volume atomically, so a member
 //! never sees a mode without the files that the mode needs. The planner reads only the record, which is an annotation,
@@ -12,14 +12,13 @@ use k8s_openapi::ByteString;
 use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, QuotaValues, TlsMode};
 pub use manifest::encoding::decode;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::labels::{COMPONENT, SECRET_CONTENTS, annotation};
 use crate::names::Names;
 use crate::object::Object;
 use crate::observed::ObservedPod;
-pub use crate::resources::access_files::requires_member_tls;
-use crate::step::Action;
+use crate::properties;
 
 /// Mount path of the access Secret.
 pub const MOUNT_PATH: &str = "/etc/gantry/access";
@@ -188,35 +187,6 @@ impl fmt::Display for SecurityModes {
     }
 }
 
-impl SecretWrite {
-    /// Returns the write action, given the resolved values of the entries. The action contains secrets: never log it.
-    pub fn to_action(&self, texts: BTreeMap<String, String>) -> Action {
-        let mut object = self.object.clone();
-        for (key, text) in texts {
-            object.json["data"][key] = json!(ByteString(text.into_bytes()));
-        }
-        match self.precondition.clone() {
-            Some((uid, version)) => Action::Apply { object, uid, resource_version: Some(version) },
-            None => Action::Create(object),
-        }
-    }
-
-    /// Returns the write action with a placeholder for every secret value. The placeholder is also a valid line of a
-    /// users file.
-    pub(crate) fn with_placeholders(&self) -> Action {
-        let placeholder = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
-        let texts = self.entries.iter().flat_map(|entry| match entry {
-            Entry::Text { key, text } => vec![(key.clone(), text.clone())],
-            Entry::Copy { key, .. } => vec![placeholder(key)],
-            Entry::InnerUser => vec![placeholder(INNER_USERS)],
-            Entry::SuperUser { .. } => vec![placeholder(SUPER_USERS)],
-            Entry::Authority { .. } => vec![placeholder(SERVER.certificate), placeholder(SERVER.key)],
-            Entry::Certificate { keys, .. } => vec![placeholder(keys.certificate), placeholder(keys.key)],
-        });
-        self.to_action(texts.collect())
-    }
-}
-
 /// Whether a pod is one of the [`SERVERS`].
 pub fn is_server(pod: &ObservedPod) -> bool {
     pod.labels.get(COMPONENT).is_some_and(|component| SERVERS.contains(&component.as_str()))
@@ -235,4 +205,22 @@ pub fn sources(names: &Names, spec: &Value) -> Vec<String> {
     let named = [&issuer["secretName"], &spec["acl"]["superUserSecretRef"]["name"]];
     let named = named.into_iter().filter_map(|name| name.as_str().map(str::to_owned));
     named.chain((issuer["type"] == "CertManager").then(|| names.certificate())).collect()
+}
+
+/// Whether the Secret's files, given by key, require TLS between members.
+pub fn requires_member_tls(files: &BTreeMap<String, String>) -> bool {
+    let settings = files.get(&tls_file("broker")).and_then(|text| properties::read(text)).unwrap_or_default();
+    settings.get("tls.internal.mode").is_some_and(|mode| mode == mode_name(TlsMode::Required))
+}
+
+pub(crate) fn tls_file(component: &str) -> String {
+    format!("tls-{component}.properties")
+}
+
+pub(crate) fn mode_name(mode: TlsMode) -> &'static str {
+    match mode {
+        TlsMode::Disabled => "disabled",
+        TlsMode::Permissive => "permissive",
+        TlsMode::Required => "enforcing",
+    }
 }

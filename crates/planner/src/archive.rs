@@ -7,15 +7,15 @@ use manifest::cluster::{Archive, ClusterSpec, Location};
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
-use crate::desired::topology::{HIDDEN, Topology};
 use crate::hash::hash8;
 use crate::labels::{ARCHIVE_SECRETS, HANDOVER, PROMOTE, REJOIN};
 use crate::observed::ObservedPod;
-use crate::plan::archive::restore_time;
-use crate::plan::outcome::running_groups;
-use crate::resources::live_config;
-use crate::resources::static_config::put;
+use crate::properties::put;
+use crate::records::groups::running_groups;
+use crate::records::served::restore_time;
+use crate::running::stored_config;
 use crate::step::Waiting;
+use crate::topology::{HIDDEN, Topology};
 
 /// The `archiveUrl` of a manifest without `url`. `gantry up` replaces it with a directory in its data directory.
 pub const DEFAULT_URL: &str = "file:///etc/gantry/default-archive";
@@ -119,7 +119,8 @@ fn roster(desired: &Desired, topology: &Topology, group: u32) -> Settings {
         format!("{}{suffix}", manifest::group_name(desired.validated, index))
     });
     // It must not fall when the status is lost.
-    let stored = live_config::of_member(desired, group, 0, "archiveNextGroup").and_then(|it| it.parse().ok());
+    let stored =
+        stored_config::of_member(desired, group, 0, "archiveNextGroup").and_then(|it| it.parse().ok());
 
     Settings::from([
         ("archiveGroups".to_owned(), Vec::from_iter(entries.chain(missing)).join(",")),
@@ -175,7 +176,7 @@ pub(crate) fn pods_without_secrets<'a>(
 fn usable_location(desired: &Desired, archive: &Archive, group: u32, ordinal: u32) -> Option<Settings> {
     let wanted = location_settings(ARCHIVE, &archive.location);
     let outdated: Vec<&ObservedPod> = pods_without_secrets(desired, group).collect();
-    let Some(shared) = live_config::configured(desired, group).filter(|_| !outdated.is_empty()) else {
+    let Some(shared) = stored_config::configured(desired, group).filter(|_| !outdated.is_empty()) else {
         return Some(wanted);
     };
     if !shared.contains_key("archiveUrl") {
@@ -185,7 +186,7 @@ fn usable_location(desired: &Desired, archive: &Archive, group: u32, ordinal: u3
     let pod = desired.names.broker(group, ordinal);
     let stored = LOCATION_KEYS.iter().filter_map(|key| {
         let key = format!("{ARCHIVE}{key}");
-        live_config::of_member(desired, group, ordinal, &key).map(|value| (key, value))
+        stored_config::of_member(desired, group, ordinal, &key).map(|value| (key, value))
     });
     let stored: Settings = stored.collect();
     Some(if !stored.is_empty() && outdated.iter().any(|other| other.name == pod) { stored } else { wanted })

@@ -1,9 +1,5 @@
 //! The input of every planning decision and object builder: the manifest, the observed state and the time.
 
-pub(crate) mod check;
-pub mod last_accepted;
-pub(crate) mod topology;
-
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
 use manifest::versions::is_version;

@@ -237,3 +237,6 @@ fn missing() -> Vec<String> {
 fn age(of: Timestamp, now: Timestamp) -> Duration {
     Duration::try_from(now.duration_since(of)).unwrap_or_default()
 }
+
+/// Why a document is not admitted.
+type Rejection = (Reason, String);

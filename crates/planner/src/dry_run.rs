@@ -14,10 +14,10 @@ use crate::observed::{
     Observation, Observed, ObservedCluster, ObservedNode, ObservedStorageClass, OperatorSettings,
 };
 use crate::plan;
-use crate::plan::scale_in::elapsed;
 use crate::resources::broker_services::can_redirect;
 use crate::status::conditions::security::gaps;
 use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, Waiting};
+use crate::time::elapsed;
 use simulator::Simulator;
 
 pub mod archive;

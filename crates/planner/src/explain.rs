@@ -12,14 +12,12 @@ use protocol::reasons::parse_warnings;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::Timestamp;
-use crate::faults;
+use crate::decisions::restarts::OTHERS_FIRST;
 use crate::labels::{FINALIZER, OPERATOR};
 use crate::observed::ObservedCluster;
-use crate::plan::OTHERS_FIRST;
 use crate::queue_lists::MOVING_KEYS;
-use crate::status::reasons;
 use crate::status::stalled::VOLUME_NODE_UNKNOWN;
+use crate::{Timestamp, faults, reasons};
 
 mod objects;
 
@@ -454,7 +452,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::status::reasons::REASONS;
+    use crate::reasons::REASONS;
 
     pub(super) fn now() -> Timestamp {
         "2030-01-01T00:10:00Z".parse().unwrap()

@@ -6,9 +6,8 @@ use manifest::cluster::status::{GroupStatus, LastFailover};
 use protocol::reasons::Warning;
 
 use crate::desired::Desired;
-use crate::step::Waiting;
+use crate::step::{LOG_REPAIRED, Waiting};
 
-pub const LOG_REPAIRED: &str = "LogRepaired";
 pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
 /// Substitute for a reason that this version does not know.
 pub(crate) const UNKNOWN: &str = "BrokerFault";

@@ -4,29 +4,31 @@
 //! This crate does not call the API server, open sockets, read the clock or generate random numbers. The operator and
 //! `gantry plan` share it.
 //!
-//! | Module | Purpose |
+//! A module imports only from the rows below its own.
+//!
+//! | Modules | Purpose |
 //! |---|---|
-//! | `observed` | input: the observed state of Kubernetes objects and members |
-//! | `desired` | input: the manifest, checks against the running cluster, the current topology |
-//! | `object`, `step` | output: objects, steps and wait reasons |
-//! | `plan` | decides the next steps, one file per decision |
-//! | `resources` | builds the Kubernetes objects of a cluster |
-//! | `status` | builds the status and its conditions |
-//! | `access` | the Secret with security modes, certificates and users |
-//! | `archive` | the brokers' archive settings and the Secrets that they name |
-//! | `faults` | faults that leave every pod ready |
-//! | `old_version` | clusters that are too old for this operator |
-//! | `documents` | plans topics, consumer groups and users |
-//! | `queue_lists` | plans the fixed queue lists of ordered topics, and the moves of their keys |
+//! | `dry_run`, `explain` | simulate a change for `gantry plan`; diagnose a cluster for `gantry explain` |
 //! | `in_memory` | an in-memory Kubernetes that executes steps |
-//! | `dry_run` | simulates a change to completion, for `gantry plan` |
-//! | `explain` | diagnoses a cluster that is not ready, for `gantry explain` |
-//! | `names`, `labels`, `hash` | object names, labels and annotations, content hashes |
-//! | `properties` | the format of members' settings files |
+//! | `plan` | runs the decisions in order, and chooses the next steps |
+//! | `status` | builds the status and its conditions |
+//! | `decisions` | the checks of the manifest and the decisions, one per file |
+//! | `last_accepted` | the ConfigMap with the last accepted manifest |
+//! | `resources` | builds the Kubernetes objects of a cluster |
+//! | `archive`, `faults` | the brokers' archive settings; faults that leave every pod ready |
+//! | `topology` | what the cluster should consist of at this moment |
+//! | `records` | what the status records before any step depends on it |
+//! | `running` | the observed state, looked up by broker group and member |
+//! | `desired`, `reasons` | the input of every decision; the meaning and remedy of each reason |
+//! | `step` | the output: steps and waits |
+//! | `access`, `documents`, `queue_lists`, `old_version` | the access Secret; topics, consumer groups and users; fixed queue lists; unsupported versions |
+//! | `observed` | what Kubernetes and the members report |
+//! | `object`, `names`, `labels`, `hash`, `properties`, `time` | objects, their names and labels, content hashes, settings files, elapsed time |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;
 pub mod archive;
+mod decisions;
 pub mod desired;
 pub mod documents;
 pub mod dry_run;
@@ -35,6 +37,7 @@ pub mod faults;
 mod hash;
 pub mod in_memory;
 pub mod labels;
+pub mod last_accepted;
 pub mod names;
 pub mod object;
 pub mod observed;
@@ -42,14 +45,20 @@ pub mod old_version;
 mod plan;
 pub mod properties;
 pub mod queue_lists;
+pub mod reasons;
+mod records;
 mod resources;
+mod running;
 pub mod status;
 pub mod step;
+mod time;
+mod topology;
 
+pub use decisions::closed_services::open_closed_services;
+pub use decisions::differences::{difference_hash, same_quantity};
+pub use decisions::service_redirect::{Redirect, failover_redirects};
+pub use decisions::window::closed_window;
 pub use k8s_openapi::jiff::Timestamp;
-pub use plan::{
-    Redirect, closed_window, difference_hash, failover_redirects, objects, open_closed_services, plan,
-    same_quantity,
-};
+pub use plan::{objects, plan};
 pub use resources::child::add_common_metadata;
 pub use status::invalid::rejected_status;

@@ -4,12 +4,9 @@
 //! A missing response is [`Observation::Unknown`], never a zero, an empty list or a stale value.
 
 mod archive;
-pub(crate) mod deployments;
-pub(crate) mod masters;
-pub(crate) mod members;
 pub(crate) mod parse;
-pub(crate) mod relays;
 pub mod switchover;
+mod topics;
 pub(crate) mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +20,12 @@ use serde_json::Value;
 
 use crate::names::ordinal_of;
 use crate::object::ObjectRef;
-use crate::queue_lists::ObservedTopics;
 
 pub use archive::{ObservedArchive, ObservedMembership};
 /// The recorded state of a broker group.
 pub use manifest::cluster::status::{ArchiveRole, GroupState, GroupStatus, PrimaryActivity};
 pub use protocol::bodies::archive::ArchiveReason;
+pub use topics::{LateReader, MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
 pub use volumes::{ObservedVolume, volumes_to_read};
 
 /// The result of a query that may have failed.

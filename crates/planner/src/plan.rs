@@ -1,4 +1,5 @@
-//! Computes the next steps from the observed state. Each decision is in its own file.
+//! Computes the next steps from the observed state. It runs the decisions of `decisions/` in order, and
+//! builds the status from their outcome.
 //!
 //! Non-disruptive steps are planned together, and disruptive steps one at a time. Executing all steps and planning
 //! again converges on an empty plan.
@@ -6,69 +7,36 @@
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
+use crate::decisions::check::{check, predecessor_uid, retired_by_restore, runs_old_version};
+use crate::decisions::children::{delete_leftovers, ensure_children};
+use crate::decisions::claims::{
+    adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, update_common_metadata,
+};
+use crate::decisions::closed_services::open_closed_services;
+use crate::decisions::initialization::{self, RaftRecord};
+use crate::decisions::listeners::report_unreachable;
+use crate::decisions::members::{copy_exclusive_metadata, copy_metadata, label_pods, push};
+use crate::decisions::outcome::Outcome;
+use crate::decisions::restarts::{
+    PriorRestarts, decide_rollout, restart, restart_name_servers, rollout_views,
+};
+use crate::decisions::states::{self, decide_groups};
+use crate::decisions::topology::decide_topology;
+use crate::decisions::{
+    access, admission, controller_commands, controllers, delete, key_moves, lost_nodes, lost_volumes, relays,
+};
 use crate::desired::Desired;
-use crate::desired::check::{check, predecessor_uid, retired_by_restore, runs_old_version};
-use crate::desired::topology::Topology;
 use crate::labels::FINALIZER;
 use crate::object::Object;
 use crate::observed::Observed;
-use crate::observed::members::ObservedMembers;
-use crate::plan::outcome::Outcome;
+use crate::records::archive::{self, ArchiveRecord};
+use crate::records::groups::Records;
+use crate::records::mqtt_home;
+use crate::running::members::ObservedMembers;
 use crate::status::{self, stalled};
 use crate::step::{Action, Plan, Step, WRITE_FAILED, Waiting};
+use crate::topology::Topology;
 use crate::{faults, resources};
-use archive::ArchiveRecord;
-use children::{delete_leftovers, ensure_children};
-use claims::{adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, update_common_metadata};
-use groups::Records;
-use initialization::RaftRecord;
-use listeners::report_unreachable;
-use members::{copy_exclusive_metadata, copy_metadata, label_pods, push};
-use restarts::{PriorRestarts, decide_rollout, restart, restart_name_servers, rollout_views};
-use states::decide_groups;
-use topology::decide_topology;
-
-pub use closed_services::open_closed_services;
-pub use ensure::{difference_hash, same_quantity};
-pub(crate) use restarts::OTHERS_FIRST;
-pub use service_redirect::{Redirect, failover_redirects};
-pub use window::closed_window;
-
-pub(crate) mod access;
-mod admission;
-mod applied_config;
-pub(crate) mod archive;
-pub(crate) mod archived_groups;
-mod children;
-mod claims;
-pub(crate) mod closed_services;
-mod controller_commands;
-pub(crate) mod controllers;
-mod delete;
-mod ensure;
-pub(crate) mod groups;
-mod identity;
-pub(crate) mod initialization;
-pub(crate) mod key_moves;
-mod listeners;
-mod lost_nodes;
-mod lost_volumes;
-mod members;
-pub(crate) mod mqtt_home;
-mod name_servers;
-pub(crate) mod outcome;
-mod outdated;
-pub(crate) mod relays;
-mod replicas;
-mod restarts;
-mod rollout;
-pub(crate) mod scale_in;
-mod scale_out;
-pub(crate) mod service_redirect;
-mod states;
-pub(crate) mod topology;
-pub(crate) mod volumes;
-mod window;
 
 /// Decides what to do next.
 pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan {
@@ -78,10 +46,10 @@ pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan 
     let mut outcome = decide(&desired, &members);
     let failure = observed.write_failure.as_ref().filter(|_| !outcome.steps.is_empty());
     outcome.waiting.extend(failure.map(|failure| Waiting::blocked(WRITE_FAILED, failure)));
-    outcome.stuck = stalled::find(&desired, &members, &outcome.waiting);
+    let stuck = stalled::find(&desired, &members, &outcome.waiting);
 
-    let status = status::status(&desired, &members, &outcome);
-    outcome.waiting.extend(outcome.stuck.and_then(|cause| cause.waiting(&desired)));
+    let status = status::status(&desired, &members, &outcome, stuck.as_ref());
+    outcome.waiting.extend(stuck.and_then(|cause| cause.waiting(&desired)));
     outcome.waiting.extend(faults::all(
         &desired,
         &status.brokers.group_statuses,
@@ -193,7 +161,7 @@ fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome
 
     let mut disruptions = controller_commands::requested(desired, members, outcome);
     outcome.waiting.extend(retired_by_restore(desired, members));
-    outcome.waiting.extend(mqtt_home::wait(desired, outcome));
+    outcome.waiting.extend(mqtt_home::wait(desired, &outcome.records, outcome.mqtt_home));
     outcome.waiting.extend(crate::archive::invalid_claims(desired, outcome.records.next));
 
     let with_volumes =

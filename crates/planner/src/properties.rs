@@ -13,6 +13,15 @@ pub fn read(text: &str) -> Option<BTreeMap<String, String>> {
     text.lines().map(pair).collect()
 }
 
+pub(crate) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
+    settings.insert(key.to_owned(), value.to_string());
+}
+
+/// Returns the name of a pod's file.
+pub(crate) fn file_name(pod: &str) -> String {
+    format!("{pod}.properties")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,7 +3,6 @@
 //!
 //! | File | Purpose |
 //! |---|---|
-//! | `observed.rs` | what masters, name servers and consumers report |
 //! | `topic.rs` | one topic on all broker groups |
 //! | `target.rs` | the list that a topic should have |
 //! | `moves.rs` | the next step towards that list |
@@ -16,18 +15,16 @@ use std::time::Duration;
 
 use queue_list::LayoutState;
 
-use crate::observed::GroupState;
+use crate::observed::{GroupState, ObservedTopics};
 
 pub mod affected;
 mod holds;
 mod moves;
-mod observed;
 mod target;
 mod topic;
 mod wait;
 
 pub use holds::Hold;
-pub use observed::{LateReader, MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
 pub use wait::Wait;
 
 /// Remoting clients fetch routes every 30 seconds. The rest covers rounding and the request itself.

@@ -4,9 +4,9 @@
 //! misspelled fields and wrong types.
 
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
 use crate::object::Object;
 use crate::resources::secrets::internal_secret;
+use crate::topology::Topology;
 
 pub(crate) mod access_files;
 pub(crate) mod addresses;
@@ -30,6 +30,8 @@ pub(crate) mod name_servers;
 mod network_policies;
 pub(crate) mod pod;
 pub(crate) mod pod_template;
+mod ports;
+pub(crate) mod relay_path;
 mod relays;
 mod remoting_port;
 mod scheduling;
@@ -38,6 +40,8 @@ mod service;
 mod service_account;
 mod stateless;
 pub(crate) mod static_config;
+pub(crate) mod volume_annotations;
+mod workload;
 
 /// Returns all objects in creation order, dependencies first.
 pub(crate) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {

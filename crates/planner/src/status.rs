@@ -1,26 +1,27 @@
 //! Builds the cluster's status from the observed state and the plan. Conditions are in `status/conditions.rs`.
 
+use manifest::BrokerRole;
 use manifest::cluster::status::{
     ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus,
     NameServersStatus, OperatorStatus, RolloutStatus, StorageStatus, TopicsStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
-use manifest::{BrokerRole, WRITE_STOP_MARGIN_PERCENT};
 
+use crate::decisions::key_moves;
+use crate::decisions::outcome::Outcome;
+use crate::decisions::scale_in::Progress;
+use crate::decisions::writable::is_writable;
 use crate::desired::Desired;
-use crate::desired::topology::READ_WRITE;
 use crate::labels::{Part, ROLE};
-use crate::observed::members::{ObservedGroup, ObservedMembers};
-use crate::observed::relays::ObservedRelays;
-use crate::observed::{ObservedBroker, StoreState, deployments};
-use crate::plan::groups::Record;
-use crate::plan::key_moves;
-use crate::plan::outcome::Outcome;
-use crate::plan::scale_in::Progress;
-use crate::plan::topology::expected_store;
+use crate::observed::{ObservedBroker, StoreState};
+use crate::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
+use crate::records::groups::Record;
 use crate::resources::endpoints::endpoints;
+use crate::running::deployments;
+use crate::running::members::{ObservedGroup, ObservedMembers};
+use crate::running::relays::ObservedRelays;
+use crate::running::stored_config::expected_store;
 use crate::status::conditions::{View, conditions, security};
-use crate::status::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
 use crate::step::Action;
 
 mod archive;
@@ -28,7 +29,6 @@ mod condition_state;
 pub mod conditions;
 mod failover;
 pub(crate) mod invalid;
-pub mod reasons;
 pub(crate) mod stalled;
 
 /// Returns the current status with the new group states, Raft identity and archive state recorded in it.
@@ -64,6 +64,7 @@ pub(crate) fn status(
     desired: &Desired,
     observed_members: &ObservedMembers,
     outcome: &Outcome,
+    stuck: Option<&stalled::Cause>,
 ) -> ClusterStatus {
     let observed = desired.observed;
     let groups: Vec<GroupStatus> = outcome
@@ -84,6 +85,7 @@ pub(crate) fn status(
         groups: &groups,
         lossy: lossy_failover.as_ref(),
         archive: archive.as_ref(),
+        stuck,
     });
 
     let version = &desired.effective.version;
@@ -168,27 +170,6 @@ fn mqtt_home_group(desired: &Desired, outcome: &Outcome) -> Option<String> {
 /// Whether all of a group's members are ready.
 pub(crate) fn is_ready(group: &GroupStatus) -> bool {
     !group.members.is_empty() && group.members.iter().all(|member| member.ready)
-}
-
-/// Whether a group accepts messages.
-pub(crate) fn is_writable(desired: &Desired, group: &GroupStatus) -> bool {
-    let master = master(group).filter(|master| master.ready);
-    let response = master.and_then(|master| desired.broker(&master.pod));
-    group.state == GroupState::Active
-        && response.is_some_and(|response| response.permission == READ_WRITE)
-        && full_disk(desired, group).is_none()
-}
-
-/// Returns a group's master, if it is known and its pod exists.
-pub(crate) fn master(group: &GroupStatus) -> Option<&MemberStatus> {
-    group.members.iter().find(|member| Some(&member.pod) == group.master.as_ref())
-}
-
-/// Returns the disk usage of a group's master, if it is high enough to reject messages.
-pub(crate) fn full_disk(desired: &Desired, group: &GroupStatus) -> Option<u32> {
-    let master = master(group)?;
-    let percent = desired.broker(&master.pod)?.disk_used_percent?;
-    (percent >= desired.effective.brokers.disk_full_percent + WRITE_STOP_MARGIN_PERCENT).then_some(percent)
 }
 
 fn durability(desired: &Desired) -> &'static str {

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use k8s_openapi::ByteString;
 use manifest::cluster::ClusterStatus;
 pub use protocol::bodies::controller_status::ControllerCommand;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::access::SecretWrite;
+use crate::access::{Entry, INNER_USERS, SERVER, SUPER_USERS, SecretWrite};
 use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{ExclusiveMetadata, ObservedPod};
 use crate::queue_lists::{ListChange, MOVING_KEYS};
@@ -144,6 +145,9 @@ pub(crate) const ADOPTED_EVENT: &str = "Adopted";
 /// Event reason of a change of master that nobody requested. It is a warning.
 pub const FAILOVER_EVENT: &str = "Failover";
 
+/// Wait reason of a repair that a broker has made by itself.
+pub const LOG_REPAIRED: &str = "LogRepaired";
+
 /// Wait reason of a write that the API server keeps rejecting, or that has no effect.
 pub(crate) const WRITE_FAILED: &str = "WriteFailed";
 
@@ -172,7 +176,7 @@ impl Waiting {
     /// Whether to emit an event when this first appears: it is blocked, it waits for other clusters to restart, or it
     /// reports a move of keys or a repair.
     pub fn needs_event(&self) -> bool {
-        self.blocked || [NOT_ITS_TURN, MOVING_KEYS, crate::faults::LOG_REPAIRED].contains(&self.reason)
+        self.blocked || [NOT_ITS_TURN, MOVING_KEYS, LOG_REPAIRED].contains(&self.reason)
     }
 }
 
@@ -246,5 +250,34 @@ impl Step {
             }
         };
         Step { action: Action::Command { pod, command }, disruption, reason, event: Some(event) }
+    }
+}
+
+impl SecretWrite {
+    /// Returns the write action, given the resolved values of the entries. The action contains secrets: never log it.
+    pub fn to_action(&self, texts: BTreeMap<String, String>) -> Action {
+        let mut object = self.object.clone();
+        for (key, text) in texts {
+            object.json["data"][key] = json!(ByteString(text.into_bytes()));
+        }
+        match self.precondition.clone() {
+            Some((uid, version)) => Action::Apply { object, uid, resource_version: Some(version) },
+            None => Action::Create(object),
+        }
+    }
+
+    /// Returns the write action with a placeholder for every secret value. The placeholder is also a valid line of a
+    /// users file.
+    pub(crate) fn with_placeholders(&self) -> Action {
+        let placeholder = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
+        let texts = self.entries.iter().flat_map(|entry| match entry {
+            Entry::Text { key, text } => vec![(key.clone(), text.clone())],
+            Entry::Copy { key, .. } => vec![placeholder(key)],
+            Entry::InnerUser => vec![placeholder(INNER_USERS)],
+            Entry::SuperUser { .. } => vec![placeholder(SUPER_USERS)],
+            Entry::Authority { .. } => vec![placeholder(SERVER.certificate), placeholder(SERVER.key)],
+            Entry::Certificate { keys, .. } => vec![placeholder(keys.certificate), placeholder(keys.key)],
+        });
+        self.to_action(texts.collect())
     }
 }

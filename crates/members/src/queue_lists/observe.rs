@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use client::{Client, Connections, queue_layouts};
 use futures::future::join_all;
-use planner::observed::Observation;
-use planner::queue_lists::{MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
+use planner::observed::{MasterTopics, NameServerLists, Observation, ObservedTopics, Obstacle, TopicCopy};
 use protocol::bodies::queue_layout::TopicNames;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use queue_list::{LayoutState, declared};

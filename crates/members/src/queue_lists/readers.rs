@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use admin::transactions::{self, Open};
 use client::{Client, Connections, now_ms, queue_layouts, replica, survey};
-use planner::observed::{GroupState, MQTT_SESSIONS};
-use planner::queue_lists::{OPEN_TRANSACTIONS, ObservedTopics};
+use planner::observed::{GroupState, MQTT_SESSIONS, ObservedTopics};
+use planner::queue_lists::OPEN_TRANSACTIONS;
 use protocol::bodies::open_transactions::OpenTransaction;
 use protocol::bodies::queue_layout::PauseQueues;
 use queue_list::LayoutState;

@@ -10,7 +10,9 @@ use std::fmt;
 
 use manifest::documents::{Document, Entity, Kind};
 
-use super::{Call, Change, Cluster, PlanInput, Reason, Rule, Tables, User, limits, quotas, record_name};
+use super::{
+    Call, Change, Cluster, PlanInput, Reason, Rejection, Rule, Tables, User, limits, quotas, record_name,
+};
 
 const RETRY: &str = "%RETRY%";
 const DEAD_LETTERS: &str = "%DLQ%";
@@ -24,9 +26,6 @@ const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 /// `topic orders shop`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claims(BTreeMap<Entity, String>);
-
-/// Why a document is not admitted.
-pub(super) type Rejection = (Reason, String);
 
 impl Claims {
     /// Parses the serialized claims. Malformed lines are ignored.

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use manifest::documents::{Document, Entity, Kind, Spec};
 
-use super::claims::Rejection;
 use super::{PlanInput, Reason};
+use crate::documents::Rejection;
 
 /// The entities of each other namespace, with their number of queues.
 pub(super) struct Usage<'a> {

@@ -10,7 +10,7 @@ use crate::object::{Kind, ObjectRef};
 use crate::observed::{
     Observation, Observed, ObservedBroker, ObservedController, ObservedElection, ObservedPeer, ObservedPod,
 };
-use crate::resources::live_config;
+use crate::running::stored_config;
 use crate::step::ControllerCommand;
 
 /// The replicated state of the simulated controllers.
@@ -65,7 +65,8 @@ impl Controllers {
         members: &BTreeMap<String, Observation<ObservedBroker>>,
     ) -> BTreeMap<String, Observation<ObservedController>> {
         let live = kubernetes.objects.get(&ObjectRef::new(Kind::ConfigMap, names.controllers_live_config()));
-        let Some(settings) = live.and_then(|live| live_config::read(&live.json, &names.controller(0))) else {
+        let Some(settings) = live.and_then(|live| stored_config::read(&live.json, &names.controller(0)))
+        else {
             return BTreeMap::new();
         };
 
@@ -90,7 +91,7 @@ impl Controllers {
             identity: self.identity.clone(),
             is_leader: self.leader.as_ref() == Some(pod),
             peers: peers.clone(),
-            config_revision: live_config::revision_of(&settings).unwrap_or(0),
+            config_revision: stored_config::revision_of(&settings).unwrap_or(0),
             revision: 0,
             min_in_sync_replicas: settings
                 .get("minInSyncReplicas")

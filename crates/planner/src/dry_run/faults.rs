@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::labels::CONTROLLER_MODE;
 use crate::observed::ObservedPod;
+use crate::plan;
 use crate::step::ControllerCommand;
 
 /// Each seed takes about a second. Try more after changing the planner.

@@ -11,7 +11,6 @@ use manifest::{Validated, resolve};
 use super::controllers::Controllers;
 use super::start_timed_out;
 use crate::access::{Record, is_server};
-use crate::desired::topology::READ_WRITE;
 use crate::in_memory::{Addresses, Kubernetes, MemberCall, StepResult};
 use crate::labels::{CONTROLLER_MODE, GROUP, STORE_ID};
 use crate::names::{DATA, Names, ordinal_of};
@@ -20,8 +19,9 @@ use crate::observed::{
     ArchiveReason, ArchiveRole, GroupMaster, Observation, Observed, ObservedArchive, ObservedBroker,
     ObservedDrain, ObservedElection, ObservedPod, StoreState,
 };
-use crate::resources::live_config;
+use crate::running::stored_config;
 use crate::step::{Action, Step};
+use crate::topology::READ_WRITE;
 
 /// Node that pods run on if no nodes are known.
 pub(super) const NODE: &str = "a-node";
@@ -302,7 +302,7 @@ impl Simulator {
 
         let settings = ObjectRef::new(Kind::ConfigMap, self.names.live_config(group));
         let mounted = self.kubernetes.objects.get(&settings);
-        if let Some(settings) = mounted.and_then(|mounted| live_config::read(&mounted.json, pod)) {
+        if let Some(settings) = mounted.and_then(|mounted| stored_config::read(&mounted.json, pod)) {
             apply_settings(&mut member, &settings, self.is_standby);
         }
         member
@@ -382,7 +382,7 @@ impl Simulator {
 }
 
 fn apply_settings(member: &mut ObservedBroker, settings: &BTreeMap<String, String>, is_standby: bool) {
-    member.config_revision = live_config::revision_of(settings).unwrap_or(0);
+    member.config_revision = stored_config::revision_of(settings).unwrap_or(0);
     let permission = settings.get("brokerPermission").and_then(|text| text.parse().ok());
     member.permission = permission.unwrap_or(READ_WRITE);
 

@@ -9,11 +9,8 @@ use std::time::Duration;
 use queue_list::{Layout, LayoutState, Phase};
 
 use super::topic::{Host, Topic};
-use super::{
-    ChangeKind, Decision, LateReader, ListChange, ListWrite, NameServerLists, Obstacle, ROUTE_TIME, Wait,
-    target,
-};
-use crate::observed::GroupState;
+use super::{ChangeKind, Decision, ListChange, ListWrite, ROUTE_TIME, Wait, target};
+use crate::observed::{GroupState, LateReader, NameServerLists, Obstacle};
 
 pub(super) fn decide(topic: &Topic) -> Option<Decision> {
     decide_change(topic).transpose().map(|result| result.map_or_else(Decision::Wait, Decision::Change))

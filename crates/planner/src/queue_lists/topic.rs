@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use queue_list::{Layout, LayoutState, Phase};
 
-use super::{BrokerGroup, Input, ListWrite, MasterTopics, NameServerLists, TopicCopy};
-use crate::observed::{GroupState, Observation};
+use super::{BrokerGroup, Input, ListWrite};
+use crate::observed::{GroupState, MasterTopics, NameServerLists, Observation, TopicCopy};
 
 pub(super) struct Topic<'a> {
     pub(super) name: &'a str,

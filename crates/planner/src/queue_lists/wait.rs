@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{LateReader, OPEN_TRANSACTIONS, Obstacle};
-use crate::observed::{MQTT_SESSIONS, UNREAD_TOPIC_PREFIX};
+use super::OPEN_TRANSACTIONS;
+use crate::observed::{LateReader, MQTT_SESSIONS, Obstacle, UNREAD_TOPIC_PREFIX};
 
 /// The maximum number of readers in a message.
 const MAX_NAMED_READERS: usize = 3;

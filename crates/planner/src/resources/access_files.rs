@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::access::{
     CONSOLE_TLS, INNER_USERS, Keys, MEMBER, MOUNT_PATH, Record, SERVER, SUPER_USERS, SecurityModes, VOLUME,
+    mode_name, tls_file,
 };
 use crate::desired::Desired;
 use crate::names::INTERNAL;
@@ -52,16 +53,6 @@ pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, Stri
     let of_tls = ["broker", "controller", "namesrv", FRONTENDS]
         .map(|component| (tls_file(component), tls(desired, record, component)));
     of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.modes))]).collect()
-}
-
-/// Whether the Secret's files, given by key, require TLS between members.
-pub fn requires_member_tls(files: &BTreeMap<String, String>) -> bool {
-    let settings = files.get(&tls_file("broker")).and_then(|text| properties::read(text)).unwrap_or_default();
-    settings.get("tls.internal.mode").is_some_and(|mode| mode == mode_name(TlsMode::Required))
-}
-
-fn tls_file(component: &str) -> String {
-    format!("tls-{component}.properties")
 }
 
 fn acl(security: &SecurityModes) -> String {
@@ -130,13 +121,5 @@ fn main_mode(desired: &Desired, security: &SecurityModes, component: &str) -> Tl
         "broker" if differ() => TlsMode::Permissive,
         FRONTENDS => internal.max(TlsMode::Permissive),
         _ => internal,
-    }
-}
-
-fn mode_name(mode: TlsMode) -> &'static str {
-    match mode {
-        TlsMode::Disabled => "disabled",
-        TlsMode::Permissive => "permissive",
-        TlsMode::Required => "enforcing",
     }
 }

@@ -8,10 +8,10 @@ use std::num::NonZeroU16;
 
 use manifest::cluster::{AddressType, Advertised, Listener, ListenerType};
 
-use super::live_config;
-use crate::desired::Desired;
+use crate::desired::{CONTROLLER, Desired};
 use crate::object::{Kind, ObjectRef};
 use crate::observed::{ObservedNode, ObservedPod};
+use crate::running::stored_config;
 
 /// A host and a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +98,7 @@ pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Li
         return None;
     }
 
-    let listeners = live_config::of_member(desired, group, ordinal, "listeners")?;
+    let listeners = stored_config::of_member(desired, group, ordinal, "listeners")?;
     let mut advertised_pairs = listeners.split(',').filter_map(|pair| pair.split_once('='));
     let (_, address) = advertised_pairs.find(|(name, _)| *name == listener.name)?;
     let ip = address.parse::<SocketAddr>().ok()?.ip();
@@ -211,6 +211,17 @@ fn node_of<'a>(desired: &'a Desired, pod: &'a ObservedPod) -> Result<(&'a str, &
     let name = pod.node.as_ref().ok_or(Missing::NotYet)?;
     let node = desired.observed.nodes.known().ok_or(Missing::Nodes)?.get(name).ok_or(Missing::NotYet)?;
     Ok((name, node))
+}
+
+/// Returns the address at which brokers and other controllers reach a controller.
+pub(crate) fn of_controller(desired: &Desired, ordinal: u32) -> String {
+    let names = &desired.names;
+    format!("{}:{CONTROLLER}", names.pod_host(&names.controller(ordinal), &names.controllers_headless()))
+}
+
+/// Returns the addresses of the first `count` controllers, separated by semicolons.
+pub(crate) fn of_controllers(desired: &Desired, count: u32) -> String {
+    (0..count).map(|ordinal| of_controller(desired, ordinal)).collect::<Vec<_>>().join(";")
 }
 
 #[cfg(test)]

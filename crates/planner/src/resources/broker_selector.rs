@@ -9,13 +9,13 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::live_config;
 use crate::desired::Desired;
 use crate::labels::{LAST_REDIRECT, POD_NAME, REDIRECTED_SINCE, SELECTED, annotation};
 use crate::names::ordinal_of;
 use crate::object::Kind;
-use crate::observed::members::child;
-use crate::plan::scale_in::elapsed;
+use crate::running::members::child;
+use crate::running::stored_config;
+use crate::time::elapsed;
 
 /// How long a change from a later epoch is respected. No observation is that old, so after this time the epochs have
 /// started again, as when a cluster is restored with its Services but without its volumes.
@@ -89,7 +89,7 @@ impl BrokerService {
 
     /// Returns when the Service was redirected, if it is.
     pub(crate) fn redirected_since(&self, desired: &Desired) -> Option<Timestamp> {
-        live_config::time_of(self.stored(desired)?, REDIRECTED_SINCE)
+        stored_config::time_of(self.stored(desired)?, REDIRECTED_SINCE)
     }
 
     /// Returns when the last completed redirect began and ended.

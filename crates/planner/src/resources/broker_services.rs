@@ -2,9 +2,9 @@
 //!
 //! Per-pod Services also publish unready addresses, because the name servers decide which broker gets traffic. With
 //! elected masters, the Service of an unavailable member is redirected to the master, unless it selects the relays.
-//! That of a lost fixed master is [closed](crate::plan::closed_services).
+//! That of a lost fixed master is [closed](crate::decisions::closed_services).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::cluster::{Listener, ListenerType, LoadBalancer};
 use manifest::relay_ports::Destination;
@@ -15,13 +15,13 @@ use super::broker_selector::{BrokerService, Selection};
 use super::relays;
 use super::service::{cluster_ip, external, headless, port};
 use crate::desired::Desired;
-use crate::desired::topology::{GroupTopology, Topology};
 use crate::labels::{CLUSTER, LOST_MASTER, POD_NAME, Part, RELAYED_SINCE};
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
-use crate::plan::closed_services::can_close;
-use crate::plan::relays::{Path, decide_path};
 use crate::resources::child::{annotated, object};
+use crate::resources::relay_path::{Path, current_path, decide_path};
+use crate::running::stored_config::{self, PAST_REDIRECTS};
+use crate::topology::{GroupTopology, Topology};
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let mut objects = vec![headless_service(desired)];
@@ -198,4 +198,38 @@ pub(super) fn balancer(
 pub(super) fn balancer_annotations(settings: &LoadBalancer, vars: &Vars) -> Value {
     let filled = settings.annotations.iter().filter_map(|(key, value)| Some((key, fill(value, vars).ok()?)));
     json!(filled.collect::<BTreeMap<_, _>>())
+}
+
+/// Returns the brokers' setting `pastRedirects`: the last completed redirect of each member of a group. It follows the
+/// stored Services, so a broker ends no connection while the client would only come back to it.
+pub(crate) fn past_redirects(desired: &Desired, group: u32, topology: &GroupTopology) -> Option<String> {
+    // A restart may wait until the members confirm their settings. New settings would end the redirect that precedes it,
+    // which would change the settings again, without end.
+    let responds = |ordinal: &u32| desired.broker(&desired.names.broker(group, *ordinal)).is_some();
+    if topology.redirects.keys().any(responds) {
+        return stored_config::configured(desired, group)?.remove(PAST_REDIRECTS);
+    }
+
+    let services = (0..topology.addressed).flat_map(|ordinal| services_of(desired, group, ordinal));
+    let periods = BTreeSet::from_iter(services.filter_map(|service| service.last_redirect(desired)));
+
+    let periods = periods.iter().map(|(since, until)| format!("{}-{}", since.as_second(), until.as_second()));
+    Some(Vec::from_iter(periods).join(",")).filter(|text| !text.is_empty() && !desired.observed.is_local)
+}
+
+/// Returns a member's Services that can be redirected.
+pub(crate) fn services_of(
+    desired: &Desired,
+    group: u32,
+    ordinal: u32,
+) -> impl Iterator<Item = BrokerService> {
+    let listeners = desired.spec().listeners.iter().filter(|listener| can_redirect(listener));
+    let services =
+        listeners.map(move |listener| BrokerService::of_member(desired, group, ordinal, &listener.name));
+    services.filter(|service| current_path(desired, &service.name).is_none_or(|path| path == Path::Direct))
+}
+
+/// Whether a listener's Services can be closed. A load balancer may need minutes to register the master again.
+pub(crate) fn can_close(listener: &Listener) -> bool {
+    listener.kind == ListenerType::PodService
 }

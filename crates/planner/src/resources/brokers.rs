@@ -10,16 +10,16 @@ use super::pod::{self, Pod};
 use super::static_config::{self, INTERNAL_DIR};
 use crate::archive::{SecretMount, secret_mounts, secrets_hash};
 use crate::desired::Desired;
-use crate::desired::topology::{GroupTopology, VolumeTemplate};
 use crate::labels::{
     ARCHIVE_SECRETS, CLUSTER_UID, COMMON_METADATA, CONTROLLER_MODE, Part, REQUESTED, annotation,
 };
 use crate::names::DATA;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
-use crate::plan::volumes;
 use crate::resources::child::{add_common_metadata, annotated};
 use crate::resources::secrets::SECRET_KEYS;
+use crate::resources::volume_annotations;
+use crate::running::members::child;
+use crate::topology::{GroupTopology, VolumeTemplate};
 
 /// A subdirectory, because the file system may have its own entries in the volume's root.
 const STORE: &str = "/data/store";
@@ -47,7 +47,7 @@ pub(super) fn with_volumes(
         Some(set) => annotation(&set.json, REQUESTED).map(str::to_owned),
         None => body["spec"]["volumeClaimTemplates"]
             .is_array()
-            .then(|| volumes::request(volume, desired.observed.storage_classes.known())),
+            .then(|| volume_annotations::request(volume, desired.observed.storage_classes.known())),
     };
 
     let annotations = request.map_or(json!({}), |request| json!({ REQUESTED: request }));
@@ -177,7 +177,7 @@ pub(super) fn claim_template(
         },
     });
 
-    if let Some(record) = volumes::common_metadata_record(desired) {
+    if let Some(record) = volume_annotations::common_metadata_record(desired) {
         claim["metadata"]["annotations"][COMMON_METADATA] = json!(record);
     }
     add_common_metadata(&mut claim, desired.spec().common_metadata.as_ref());

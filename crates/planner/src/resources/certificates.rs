@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use super::addresses::{POD_IP_PLACEHOLDER, balancer_host, cluster_ip, of_broker};
 use super::endpoints;
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
 use crate::hash::hash8;
 use crate::labels::{NAME_SETTINGS, Part, annotation};
 use crate::object::{Kind, Object, is_empty};
-use crate::observed::members::child;
 use crate::resources::child::annotated;
+use crate::running::members::child;
+use crate::topology::Topology;
 
 /// Returns the names that the certificate needs.
 pub(crate) fn names(desired: &Desired, topology: &Topology) -> BTreeSet<String> {

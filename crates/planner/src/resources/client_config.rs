@@ -7,11 +7,11 @@ use serde_json::json;
 use super::endpoints;
 use crate::access::{SERVER, text};
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
 use crate::resources::child::object;
+use crate::running::members::child;
+use crate::topology::Topology;
 
 /// Builds the ConfigMap. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
 /// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.

@@ -6,14 +6,14 @@ use serde_json::json;
 use super::access_files;
 use super::child::kept_with_volumes;
 use super::container::{self, Container};
-use super::stateless::{Workload, of_role};
 use crate::access::{CONSOLE_TLS, MOUNT_PATH, SUPER_USERS};
 use crate::desired::Desired;
 use crate::documents::{OWNERS, record_name};
 use crate::names::{CONSOLE_LOGIN, CONSOLE_PASSWORD};
 use crate::object::Kind;
+use crate::resources::ports::CONSOLE;
+use crate::resources::workload::{Workload, of_role};
 
-pub(super) const PORT: (&str, i32) = ("http", 9875);
 const LOGIN: (&str, &str) = (CONSOLE_LOGIN, "/etc/gantry/login");
 /// Volume with the list of topics, groups and users that documents manage.
 const DOCUMENTS: (&str, &str) = ("documents", "/etc/gantry/documents");
@@ -48,7 +48,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
         args.push(format!("--password-file={}/{CONSOLE_PASSWORD}", LOGIN.1));
     }
 
-    let ports = vec![(PORT.0.to_owned(), PORT.1)];
+    let ports = vec![(CONSOLE.0.to_owned(), CONSOLE.1)];
     let container = Container {
         component: spec.role.as_str(),
         image: spec.image,
@@ -59,7 +59,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
     };
     let mut container = container::build(desired, &container);
     for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
-        container[probe]["httpGet"] = json!({ "path": "/healthz", "port": PORT.0, "scheme": "HTTP" });
+        container[probe]["httpGet"] = json!({ "path": "/healthz", "port": CONSOLE.0, "scheme": "HTTP" });
     }
 
     Workload { container, volumes, mounted, grace_s: GRACE_S }
@@ -72,7 +72,7 @@ fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<Stri
     let namespace = &names.namespace;
 
     let mut args = ["console", "-n", name_servers].map(str::to_owned).to_vec();
-    args.push(format!("--listen=0.0.0.0:{}", PORT.1));
+    args.push(format!("--listen=0.0.0.0:{}", CONSOLE.1));
     args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));
     args.push(format!("--member-tls={MOUNT_PATH}/{CONSOLE_TLS}"));
     // With access control, the console has no user of its own to sign sampling requests.

@@ -9,11 +9,11 @@ use super::name_servers::stateful_set;
 use super::pod::{self, Pod};
 use super::service::{headless, port};
 use super::{live_config, static_config};
-use crate::desired::topology::Topology;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::resources::child::object;
+use crate::topology::Topology;
 
 /// Termination grace period. A controller has nothing to flush, because everything that it acknowledged is on disk.
 const GRACE_S: u64 = 30;
@@ -65,15 +65,4 @@ pub(crate) fn template(desired: &Desired, spec: &Controllers) -> Value {
             template: spec.pod_template.as_ref(),
         },
     )
-}
-
-/// Returns the address at which brokers and other controllers reach a controller.
-pub(super) fn address(desired: &Desired, ordinal: u32) -> String {
-    let names = &desired.names;
-    format!("{}:{CONTROLLER}", names.pod_host(&names.controller(ordinal), &names.controllers_headless()))
-}
-
-/// Returns the addresses of the first `count` controllers, separated by semicolons.
-pub(super) fn addresses(desired: &Desired, count: u32) -> String {
-    (0..count).map(|ordinal| address(desired, ordinal)).collect::<Vec<_>>().join(";")
 }

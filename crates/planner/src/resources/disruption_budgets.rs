@@ -7,10 +7,10 @@
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
-use crate::desired::topology::{HIDDEN, Topology};
 use crate::labels::{GROUP, Part};
 use crate::object::{Kind, Object};
 use crate::resources::child::object;
+use crate::topology::{HIDDEN, Topology};
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().pod_disruption_budget.enabled {
@@ -74,8 +74,8 @@ fn without_hidden_groups(topology: &Topology, mut selector: Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::desired::topology::Topology;
     use crate::observed::Observed;
+    use crate::topology::Topology;
 
     /// Returns the name and selector of each budget.
     fn budgets(brokers: &str, hide: Option<u32>) -> Vec<(String, Value)> {

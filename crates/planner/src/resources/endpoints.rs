@@ -7,9 +7,10 @@ use manifest::cluster::status::Endpoints;
 use manifest::cluster::{Listener, ListenerType, Stateless, TlsMode};
 
 use super::addresses::{Address, Missing, Vars, balancer_host, cluster_ip, fill, node_port};
-use super::{console, frontend, remoting_port, stateless};
+use super::remoting_port;
 use crate::desired::Desired;
 use crate::names::INTERNAL;
+use crate::resources::ports::{self, Port};
 
 /// Returns the client endpoints, with the first `listed` name servers.
 pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
@@ -23,18 +24,18 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
     let ips: Vec<String> = (0..listed).filter_map(address).collect();
 
     let needs_tls = desired.internal().is_some_and(|listener| listener.tls.mode == TlsMode::Required);
-    let gateway = |[plain, tls]: [stateless::Port; 2]| {
-        stateless::endpoint(desired, Stateless::Gateway, if needs_tls { tls } else { plain })
+    let gateway = |[plain, tls]: [ports::Port; 2]| {
+        endpoint(desired, Stateless::Gateway, if needs_tls { tls } else { plain })
     };
 
     Endpoints {
         name_servers: Some((0..listed).map(short).collect::<Vec<_>>().join(";")),
         name_server_ips: (!ips.is_empty()).then(|| ips.join(";")),
-        proxy: stateless::endpoint(desired, Stateless::Proxy, frontend::GRPC),
+        proxy: endpoint(desired, Stateless::Proxy, ports::GRPC),
         proxy_remoting: remoting_port::advertised(desired),
-        mqtt: gateway(frontend::MQTT),
-        amqp: gateway(frontend::AMQP),
-        console: stateless::endpoint(desired, Stateless::Console, console::PORT),
+        mqtt: gateway(ports::MQTT),
+        amqp: gateway(ports::AMQP),
+        console: endpoint(desired, Stateless::Console, ports::CONSOLE),
         by_listener: by_listener(desired, listed),
     }
 }
@@ -84,4 +85,11 @@ pub(crate) fn of_name_server(
     let pattern = listener.advertised.as_ref().and_then(|pattern| pattern.host_template.as_ref());
     let host = pattern.and_then(|host| fill(host, &Vars::of_name_server(desired, ordinal)).ok());
     Ok(Address { host: host.unwrap_or(found.host), port: found.port })
+}
+
+/// Returns a role's in-cluster address, if it is enabled.
+fn endpoint(desired: &Desired, role: Stateless, port: Port) -> Option<String> {
+    let names = &desired.names;
+    let enabled = desired.spec().stateless_in_effect().any(|spec| spec.role == role);
+    enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port.1))
 }

@@ -7,19 +7,15 @@ use serde_json::json;
 
 use super::access_files;
 use super::container::{self, Container};
-use super::stateless::{Port, Workload, ports};
-use super::static_config::{config_map, file_name, logging, put};
-use crate::desired::topology::Topology;
+use super::static_config::{config_map, logging};
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
-use crate::plan::mqtt_home;
-use crate::properties;
+use crate::properties::{self, file_name, put};
+use crate::records::mqtt_home;
+use crate::resources::ports::{AMQP, GRPC, MQTT, Port, ports};
+use crate::resources::workload::Workload;
+use crate::topology::Topology;
 
-/// Not called `grpc`: service meshes would take that for plaintext, and clients use TLS by default.
-pub(super) const GRPC: Port = ("tcp-grpc", 8081);
-/// Plaintext, then TLS.
-pub(super) const MQTT: [Port; 2] = [("tcp-mqtt", 1883), ("tls-mqtt", 8883)];
-pub(super) const AMQP: [Port; 2] = [("tcp-amqp", 5672), ("tls-amqp", 5671)];
 /// The setting of each port.
 const KEYS: [(&str, Port); 5] = [
     ("listenPort", GRPC),

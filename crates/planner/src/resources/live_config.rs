@@ -7,54 +7,29 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::ExternalAccess;
-use manifest::config_keys::{BROKER_KEYS, KeyClass};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::static_config::{broker, file_name};
-use super::{addresses, controllers, endpoints};
+use super::static_config::broker;
+use super::{addresses, endpoints};
 use crate::desired::Desired;
-use crate::desired::topology::{ControllerTopology, GroupTopology, READ_WRITE, Topology};
 use crate::labels::{NAME_SERVERS_CHANGED_AT, PERMISSION_CHANGED_AT, Part};
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
 use crate::observed::{GroupMaster, ObservedObject};
-use crate::plan::relays::relayed_since;
-use crate::plan::service_redirect::past_redirects;
-use crate::properties;
+use crate::properties::{self, file_name};
+use crate::resources::broker_services::past_redirects;
 use crate::resources::child::{annotated, object};
-
-/// Live settings that are set by dedicated manifest fields.
-const LIVE_FIELDS: &[&str] = &[
-    "autoCreateSubscriptionGroup",
-    "autoCreateTopicEnable",
-    "brokerRole",
-    "diskMaxUsedSpaceRatio",
-    "diskSpaceCleanForciblyRatio",
-    "diskSpaceWarningLevelRatio",
-    "fileReservedTime",
-    "flushDiskType",
-    "flushIntervalCommitLog",
-    "haCatchUpBytesPerSecond",
-    "haMaxTimeSlaveNotCatchup",
-    "inSyncReplicas",
-    "slaveReadEnable",
-];
-
-const REVISION: &str = "configRevision";
-pub(crate) const PAST_REDIRECTS: &str = "pastRedirects";
+use crate::resources::relay_path::relayed_since;
+use crate::resources::static_config::is_live;
+use crate::running::members::child;
+use crate::running::stored_config::{
+    PAST_REDIRECTS, REVISION, applied_revision, configured, observed, read, revision_of, time_of,
+};
+use crate::topology::{ControllerTopology, GroupTopology, READ_WRITE, Topology};
 
 /// Settings by pod.
 type Files = BTreeMap<String, BTreeMap<String, String>>;
-
-/// Whether a broker applies the setting without a restart.
-pub(crate) fn is_live(key: &str) -> bool {
-    let in_map =
-        || BROKER_KEYS.iter().any(|known| known.name == key && matches!(known.class, KeyClass::Live(_)));
-    LIVE_FIELDS.contains(&key) || in_map()
-}
 
 /// Returns a group's live settings.
 pub(super) fn build(
@@ -88,7 +63,7 @@ pub(super) fn controllers(desired: &Desired, topology: &ControllerTopology) -> O
         .unwrap_or_default();
 
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
-    put("controllerPeers", controllers::addresses(desired, topology.peers));
+    put("controllerPeers", addresses::of_controllers(desired, topology.peers));
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
     put("minInSyncReplicas", topology.min_in_sync_replicas.to_string());
 
@@ -156,7 +131,7 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
             put("brokerRole", role);
         }
     } else if let Some(of_controllers) = &topology.controllers {
-        put("controllerAddr", controllers::addresses(desired, of_controllers.addressed));
+        put("controllerAddr", addresses::of_controllers(desired, of_controllers.addressed));
     }
 
     let mut listeners = Vec::new();
@@ -185,42 +160,6 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
 
     settings.extend(crate::archive::settings(desired, topology, group, ordinal));
     settings
-}
-
-/// Returns the stored ConfigMap with a group's live settings.
-pub(crate) fn observed<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a ObservedObject> {
-    child(desired, Kind::ConfigMap, &desired.names.live_config(group))
-}
-
-/// Returns the stored live settings of member 0. Use it only for settings that all members of the group share.
-pub(crate) fn configured(desired: &Desired, group: u32) -> Option<BTreeMap<String, String>> {
-    read(&observed(desired, group)?.json, &desired.names.broker(group, 0))
-}
-
-/// Returns one of a member's stored live settings.
-pub(crate) fn of_member(desired: &Desired, group: u32, ordinal: u32, key: &str) -> Option<String> {
-    read(&observed(desired, group)?.json, &desired.names.broker(group, ordinal))?.remove(key)
-}
-
-/// Returns the settings revision that a member reports.
-pub(crate) fn applied_revision(desired: &Desired, pod: &str) -> Option<u64> {
-    let of_broker = desired.broker(pod).map(|member| member.config_revision);
-    of_broker.or_else(|| Some(desired.observed.controllers.get(pod)?.known()?.config_revision))
-}
-
-/// Returns one pod's settings from a ConfigMap.
-pub(crate) fn read(json: &Value, pod: &str) -> Option<BTreeMap<String, String>> {
-    properties::read(json.get("data")?.get(file_name(pod))?.as_str()?)
-}
-
-/// Returns the revision of settings.
-pub(crate) fn revision_of(settings: &BTreeMap<String, String>) -> Option<u64> {
-    settings.get(REVISION)?.parse().ok()
-}
-
-/// Parses a timestamp annotation of an object.
-pub(crate) fn time_of(json: &Value, annotation: &str) -> Option<Timestamp> {
-    json.get("metadata")?.get("annotations")?.get(annotation)?.as_str()?.parse().ok()
 }
 
 /// Returns the previous revision if nothing changed, otherwise a new one.

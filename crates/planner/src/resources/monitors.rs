@@ -1,6 +1,6 @@
 //! The PodMonitor and the PrometheusRule with the alerts, if the Prometheus Operator's CRDs are installed.
 //!
-//! Each alert's description is the remedy of its reason in `status/reasons.rs`.
+//! Each alert's description is the remedy of its reason in `reasons.rs`.
 
 use protocol::reasons::Warning;
 use serde_json::{Value, json};
@@ -10,8 +10,8 @@ use crate::desired::Desired;
 use crate::faults::{self, LOSS_REPORTED_S};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::reasons;
 use crate::resources::child::object;
-use crate::status::reasons;
 
 mod archive;
 mod mqtt;

@@ -11,10 +11,10 @@ use super::addresses::Vars;
 use super::broker_services::{balancer, balancer_annotations, node_port, pod_selector};
 use super::service::{cluster_ip, headless, port};
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::resources::child::{annotated, object};
+use crate::topology::Topology;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let all = desired.selector(Part::NameServers);

@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use super::container::{self, Container};
 use super::pod::{self, Pod};
 use super::{access_files, static_config};
-use crate::desired::topology::Topology;
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::resources::child::object;
+use crate::topology::Topology;
 
 /// Termination grace period. A name server has no state to save.
 const GRACE_S: u64 = 30;

@@ -4,13 +4,14 @@
 use manifest::cluster::{Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
-use super::{remoting_port, stateless};
-use crate::desired::topology::Topology;
+use super::remoting_port;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH, Ports};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::plan::relays::are_needed;
 use crate::resources::child::object;
+use crate::resources::ports;
+use crate::resources::relay_path::are_needed;
+use crate::topology::Topology;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     if !desired.spec().network_policy.enabled {
@@ -119,7 +120,7 @@ fn stateless_policy(desired: &Desired, spec: &StatelessSpec) -> Object {
         ([], Some(listener)) => &listener.network_policy_peers,
         (own, _) => own,
     };
-    let mut ports: Vec<i32> = stateless::ports(spec.role).iter().map(|(_, number)| *number).collect();
+    let mut ports: Vec<i32> = ports::ports(spec.role).iter().map(|(_, number)| *number).collect();
     ports.extend(remoting_port::number(desired).filter(|_| spec.role == Stateless::Proxy));
     let rules = vec![rule(&ports, peers(given, &[])), rule(&[HEALTH], Vec::new())];
     policy(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), rules)

@@ -11,7 +11,7 @@ use crate::hash::hash;
 use crate::labels::{Part, RESTART, TEMPLATE_HASH};
 use crate::object::Kind;
 use crate::observed::ObservedPod;
-use crate::observed::members::child;
+use crate::running::members::child;
 
 /// The non-root user and group id of all containers.
 const NON_ROOT_ID: i64 = 65_532;

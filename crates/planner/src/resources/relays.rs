@@ -8,14 +8,14 @@ use super::container::{self, Container};
 use super::pod::{self, Pod};
 use super::service::port;
 use super::static_config::logging;
-use crate::desired::topology::Topology;
 use crate::desired::{Desired, HEALTH};
 use crate::labels::{Part, RELAYED_GROUPS};
 use crate::names::{INTERNAL, Names};
 use crate::object::{Kind, Object};
-use crate::observed::relays::ObservedRelays;
-use crate::plan::relays::are_needed;
 use crate::resources::child::object;
+use crate::resources::relay_path::are_needed;
+use crate::running::relays::ObservedRelays;
+use crate::topology::Topology;
 
 /// Relays serve a multiple of this many broker groups, so that few scale-outs restart them.
 const GROUP_STEP: u32 = 32;

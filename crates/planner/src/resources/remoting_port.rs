@@ -10,11 +10,11 @@ use serde_json::json;
 use super::addresses::{Address, balancer_host};
 use super::child::annotated;
 use super::service;
-use super::stateless::Port;
-use super::static_config::put;
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::properties::put;
+use crate::resources::ports::Port;
 
 const PORT: Port = ("tcp-remoting", 8080);
 const PART: Part = Part::Stateless(Stateless::Proxy);

@@ -5,8 +5,8 @@ use serde_json::json;
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
 use crate::resources::child::object;
+use crate::running::members::child;
 
 /// Returns the ServiceAccount, unless the manifest names its own. One that the cluster already has is kept, because
 /// pods or the manifest may still refer to it.

@@ -2,28 +2,18 @@
 //! `console.rs` provide the pod contents.
 
 use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::pod::{self, Pod};
+use super::ports::ports;
 use super::{console, endpoints, frontend, remoting_port, service};
 use crate::desired::Desired;
-use crate::desired::topology::Topology;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
-use crate::observed::members::child;
-use crate::resources::child::{annotated, object};
-
-/// The name and number of a port.
-pub(super) type Port = (&'static str, i32);
-
-/// The role-specific parts of a Deployment.
-pub(super) struct Workload {
-    pub(super) container: Value,
-    pub(super) volumes: Vec<Value>,
-    /// The objects that back `volumes`.
-    pub(super) mounted: Vec<Object>,
-    pub(super) grace_s: u64,
-}
+use crate::resources::child::annotated;
+use crate::resources::workload::{Workload, of_role};
+use crate::running::members::child;
+use crate::topology::Topology;
 
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
     let mut objects = Vec::new();
@@ -61,27 +51,6 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Vec<Object> {
 
     objects.extend(remoting_port::service(desired));
     objects
-}
-
-/// Returns the ports of the Service that is named after a role.
-pub(super) fn ports(role: Stateless) -> Vec<Port> {
-    match role {
-        Stateless::Proxy => vec![frontend::GRPC],
-        Stateless::Gateway => [frontend::MQTT, frontend::AMQP].concat(),
-        Stateless::Console => vec![console::PORT],
-    }
-}
-
-/// Returns a role's in-cluster address, if it is enabled.
-pub(super) fn endpoint(desired: &Desired, role: Stateless, port: Port) -> Option<String> {
-    let names = &desired.names;
-    let enabled = desired.spec().stateless_in_effect().any(|spec| spec.role == role);
-    enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port.1))
-}
-
-/// Returns a child resource that is named after its role.
-pub(super) fn of_role(desired: &Desired, role: Stateless, kind: Kind, body: Value) -> Object {
-    object(desired, Part::Stateless(role), kind, &desired.names.stateless(role), body)
 }
 
 fn service_of(desired: &Desired, spec: &StatelessSpec) -> Object {

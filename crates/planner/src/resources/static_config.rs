@@ -6,18 +6,19 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::{LogFormat, StorageType};
+use manifest::config_keys::{BROKER_KEYS, KeyClass};
 use manifest::units::{parse_amount, parse_quantity};
 use serde_json::json;
 
-use super::live_config::is_live;
-use super::{access_files, controllers};
+use super::access_files;
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
 use crate::hash::hash8;
 use crate::labels::Part;
 use crate::names::INTERNAL;
 use crate::object::{Kind, Object};
 use crate::observed::GroupMaster;
-use crate::properties;
+use crate::properties::{self, file_name, put};
+use crate::resources::addresses;
 use crate::resources::child::object;
 
 const MAX_MEMBERS: u32 = 5;
@@ -76,7 +77,7 @@ pub(super) fn controllers(desired: &Desired) -> Object {
         put(&mut settings, "adminTokenFile", format!("{INTERNAL_DIR}/token"));
         put(&mut settings, "bindAddress", "0.0.0.0");
         put(&mut settings, "brokerClusterName", &desired.effective.cluster_name);
-        put(&mut settings, "controllerAddress", controllers::address(desired, ordinal));
+        put(&mut settings, "controllerAddress", addresses::of_controller(desired, ordinal));
         put(&mut settings, "healthPort", HEALTH);
         put(&mut settings, "listenPort", CONTROLLER);
         (file_name(&desired.names.controller(ordinal)), properties::text(&settings))
@@ -143,11 +144,6 @@ fn store_size_limit(desired: &Desired) -> Option<u64> {
     bytes.min().filter(|_| brokers.storage.kind == StorageType::EmptyDir)
 }
 
-/// Returns the name of a pod's file.
-pub(crate) fn file_name(pod: &str) -> String {
-    format!("{pod}.properties")
-}
-
 pub(super) fn config_map(
     desired: &Desired,
     part: Part,
@@ -181,6 +177,26 @@ fn default_worker_threads(desired: &Desired) -> Option<u128> {
     Some(parse_amount(request)?.div_ceil(1_000).clamp(MIN_WORKER_THREADS, MAX_WORKER_THREADS))
 }
 
-pub(crate) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
-    settings.insert(key.to_owned(), value.to_string());
+/// Live settings that are set by dedicated manifest fields.
+const LIVE_FIELDS: &[&str] = &[
+    "autoCreateSubscriptionGroup",
+    "autoCreateTopicEnable",
+    "brokerRole",
+    "diskMaxUsedSpaceRatio",
+    "diskSpaceCleanForciblyRatio",
+    "diskSpaceWarningLevelRatio",
+    "fileReservedTime",
+    "flushDiskType",
+    "flushIntervalCommitLog",
+    "haCatchUpBytesPerSecond",
+    "haMaxTimeSlaveNotCatchup",
+    "inSyncReplicas",
+    "slaveReadEnable",
+];
+
+/// Whether a broker applies the setting without a restart.
+pub(crate) fn is_live(key: &str) -> bool {
+    let in_map =
+        || BROKER_KEYS.iter().any(|known| known.name == key && matches!(known.class, KeyClass::Live(_)));
+    LIVE_FIELDS.contains(&key) || in_map()
 }

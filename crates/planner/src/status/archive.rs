@@ -6,13 +6,13 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus, GroupState};
 
-use super::reasons::MAX_MESSAGE_CHARS;
 use super::to_i32;
+use crate::decisions::outcome::Outcome;
 use crate::desired::Desired;
 use crate::observed::{ArchiveReason, ObservedArchive};
-use crate::plan::archive::is_standby;
-use crate::plan::archived_groups;
-use crate::plan::outcome::Outcome;
+use crate::reasons::MAX_MESSAGE_CHARS;
+use crate::records::archive::is_standby;
+use crate::records::archived_groups;
 
 /// A time in the status is replaced when the reported one is this much later.
 const REFRESH_S: i64 = 300;

@@ -4,7 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::Condition;
 
 use crate::observed::ObservedCluster;
-use crate::status::reasons::MAX_MESSAGE_CHARS;
+use crate::reasons::MAX_MESSAGE_CHARS;
 
 /// The status, reason and message of one condition.
 pub(super) struct ConditionState {

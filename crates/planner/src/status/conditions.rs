@@ -2,11 +2,12 @@
 
 use manifest::cluster::status::{ArchiveStatus, Condition, GroupState, GroupStatus, LastFailover};
 
+use crate::decisions::outcome::Outcome;
 use crate::desired::Desired;
-use crate::observed::members::ObservedMembers;
-use crate::plan::outcome::Outcome;
+use crate::running::members::ObservedMembers;
 use crate::status::condition_state::{ConditionState, state};
 use crate::status::is_observed;
+use crate::status::stalled::Cause;
 use crate::step::Waiting;
 
 mod accepted;
@@ -61,7 +62,7 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
     });
     let mut conditions: Vec<Condition> = conditions.collect();
 
-    if let Some(cause) = &outcome.stuck {
+    if let Some(cause) = view.stuck {
         cause.add_to_conditions(desired, &mut conditions);
     }
     conditions
@@ -75,6 +76,8 @@ pub(super) struct View<'a, 'b> {
     pub(super) groups: &'a [GroupStatus],
     pub(super) lossy: Option<&'a LastFailover>,
     pub(super) archive: Option<&'a ArchiveStatus>,
+    /// A cause of failure that waiting does not fix.
+    pub(super) stuck: Option<&'a Cause>,
 }
 
 impl View<'_, '_> {

@@ -7,12 +7,12 @@ use manifest::cluster::status::{ControllerMember, ControllersStatus, LastFailove
 use manifest::units::{format_duration, parse_duration};
 
 use super::to_i32;
+use crate::decisions::controllers::is_healthy;
+use crate::decisions::outcome::Outcome;
 use crate::desired::Desired;
 use crate::faults::LOSS_REPORTED_S;
 use crate::observed::ObservedFailover;
-use crate::observed::members::ObservedMembers;
-use crate::plan::controllers::is_healthy;
-use crate::plan::outcome::Outcome;
+use crate::running::members::ObservedMembers;
 
 pub(super) fn controllers(
     desired: &Desired,

@@ -9,15 +9,15 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::Condition;
 
+use crate::decisions::volumes::{ExistingVolumes, for_controller_storage};
 use crate::desired::Desired;
-use crate::observed::deployments::{ObservedDeployment, deployments};
-use crate::observed::members::{ObservedGroup, ObservedMembers, ObservedWorkload};
-use crate::observed::volumes::VolumeNode;
 use crate::observed::{ObservedPod, ObservedPvc};
-use crate::plan::scale_in::elapsed;
-use crate::plan::volumes::{ExistingVolumes, for_controller_storage};
+use crate::running::deployments::{ObservedDeployment, deployments};
+use crate::running::members::{ObservedGroup, ObservedMembers, ObservedWorkload};
+use crate::running::volumes::VolumeNode;
 use crate::status::condition_state::state;
 use crate::step::{WRITE_FAILED, Waiting};
+use crate::time::elapsed;
 
 /// The condition type. Other conditions use it as a reason prefix.
 pub(crate) const STUCK: &str = "Stuck";

@@ -11,7 +11,7 @@ use crate::labels::{
 };
 use crate::object::{ObjectRef, is_empty};
 use crate::observed::ObservedObject;
-use crate::resources::live_config::PAST_REDIRECTS;
+use crate::running::stored_config::PAST_REDIRECTS;
 use crate::{properties, same_quantity};
 
 type Objects = BTreeMap<ObjectRef, ObservedObject>;

@@ -2,10 +2,10 @@
 
 use manifest::cluster::Listener;
 
-use crate::desired::topology::VolumeTemplate;
-use crate::plan::archive::ignored_restore;
-use crate::plan::volumes::ignores_attributes;
+use crate::decisions::volumes::ignores_attributes;
+use crate::records::archive::ignored_restore;
 use crate::status::conditions::{ConditionState, View, state};
+use crate::topology::VolumeTemplate;
 
 impl View<'_, '_> {
     pub(super) fn spec_accepted(&self) -> ConditionState {

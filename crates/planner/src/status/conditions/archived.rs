@@ -147,6 +147,6 @@ impl View<'_, '_> {
     }
 
     fn running(&self) -> impl Iterator<Item = u32> {
-        crate::plan::outcome::running_groups(&self.outcome.records)
+        crate::records::groups::running_groups(&self.outcome.records)
     }
 }

@@ -3,9 +3,9 @@
 use manifest::WRITE_STOP_MARGIN_PERCENT;
 use manifest::cluster::status::{GroupState, GroupStatus};
 
+use crate::decisions::writable::{full_disk, is_writable, master};
 use crate::observed::GroupMaster;
 use crate::status::conditions::{ConditionState, View, state};
-use crate::status::{full_disk, is_writable, master};
 
 impl View<'_, '_> {
     pub(super) fn available(&self) -> ConditionState {

@@ -2,12 +2,12 @@
 
 use manifest::cluster::status::{GroupState, GroupStatus};
 
+use crate::decisions::controllers::is_healthy;
+use crate::decisions::initialization::cannot_elect;
 use crate::faults;
 use crate::observed::ObservedPvc;
-use crate::observed::deployments::deployments;
-use crate::observed::relays::ObservedRelays;
-use crate::plan::controllers::is_healthy;
-use crate::plan::initialization::cannot_elect;
+use crate::running::deployments::deployments;
+use crate::running::relays::ObservedRelays;
 use crate::status::conditions::{ConditionState, View, first_blocking_fault, state};
 use crate::status::is_ready;
 

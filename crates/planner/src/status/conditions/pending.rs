@@ -3,7 +3,7 @@
 
 use manifest::cluster::status::GroupState;
 
-use crate::plan::scale_in::Progress;
+use crate::decisions::scale_in::Progress;
 use crate::queue_lists::{MOVING_KEYS, PLACED_TOPIC};
 use crate::status::conditions::View;
 use crate::step::{Disruption, NOT_ITS_TURN, WINDOW_CLOSED, Waiting};

@@ -2,11 +2,11 @@
 
 use manifest::cluster::status::{GroupState, GroupStatus};
 
-use crate::observed::deployments::deployments;
-use crate::plan::relays::SWITCHING_RELAYS;
+use crate::decisions::relays::SWITCHING_RELAYS;
+use crate::reasons::ROLLOUT_WAITS;
+use crate::running::deployments::deployments;
 use crate::status::conditions::{ConditionState, View, is_leaving, state};
 use crate::status::is_ready;
-use crate::status::reasons::ROLLOUT_WAITS;
 
 impl View<'_, '_> {
     pub(super) fn progressing(&self) -> ConditionState {

@@ -17,7 +17,7 @@ impl View<'_, '_> {
             return Some(state("False", waiting.reason, waiting.message.clone()));
         }
 
-        let modes = crate::plan::access::wanted(self.desired.spec());
+        let modes = crate::decisions::access::wanted(self.desired.spec());
         let is_applied =
             self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);
         Some(match (is_applied, gaps.is_empty()) {

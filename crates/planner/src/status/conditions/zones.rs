@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use manifest::cluster::Scheduling;
 
 use crate::observed::ObservedNode;
-use crate::observed::members::ObservedWorkload;
+use crate::running::members::ObservedWorkload;
 use crate::status::conditions::{ConditionState, View, state};
 
 pub(super) const ZONE_REDUNDANT: &str = "ZoneRedundant";

@@ -13,9 +13,9 @@ use planner::labels::CLUSTER_UID;
 use planner::object::{Kind, ObjectRef};
 use planner::observed::{
     ExclusiveMetadata, Observation, Observed, ObservedBroker, ObservedCluster, ObservedDrain, ObservedNode,
-    ObservedPvc, ObservedSecret, ObservedStorageClass, OperatorSettings, StoreState,
+    ObservedPvc, ObservedSecret, ObservedStorageClass, ObservedTopics, OperatorSettings, StoreState,
 };
-use planner::queue_lists::{ListChange, ObservedTopics};
+use planner::queue_lists::ListChange;
 use planner::step::{Plan, Waiting};
 use serde_json::{Value, json};
 

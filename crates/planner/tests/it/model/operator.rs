@@ -8,7 +8,7 @@ use manifest::cluster::{Approval, DeletionPolicy, LostVolume, ReplicationMode, S
 use planner::in_memory::{MemberCall, StepResult};
 use planner::labels::{APPROVE, REPLACE, TEMPLATE_HASH};
 use planner::object::{Kind, ObjectRef};
-use planner::status::reasons::REASONS;
+use planner::reasons::REASONS;
 use planner::step::{Action, Disruption, Step};
 use serde_json::Value;
 

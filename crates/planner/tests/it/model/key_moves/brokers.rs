@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use planner::observed::{GroupState, Observation};
-use planner::queue_lists::{LateReader, ListWrite, MasterTopics, NameServerLists, ObservedTopics, TopicCopy};
+use planner::observed::{
+    GroupState, LateReader, MasterTopics, NameServerLists, Observation, ObservedTopics, TopicCopy,
+};
+use planner::queue_lists::ListWrite;
 use queue_list::{Layout, LayoutState, QueueList};
 
 use super::Mutant;

@@ -1,7 +1,7 @@
 //! Scaling with an ordered topic under the whole planner: permissions, conditions, status and events.
 
-use planner::observed::{GroupState, Observation};
-use planner::queue_lists::{ChangeKind, NameServerLists};
+use planner::observed::{GroupState, NameServerLists, Observation};
+use planner::queue_lists::ChangeKind;
 use planner::step::Action;
 
 use super::brokers::{Cluster, name};
