@@ -7,24 +7,13 @@
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
-use crate::decisions::check::{check, predecessor_uid, retired_by_restore, runs_old_version};
-use crate::decisions::children::{delete_leftovers, ensure_children};
-use crate::decisions::claims::{
-    adopt_volumes, annotate_claims, grow, recreate_unbound, remove_claims, update_common_metadata,
-};
+use crate::decisions::check::{check, predecessor_uid, runs_old_version};
+use crate::decisions::claims::adopt_volumes;
 use crate::decisions::closed_services::open_closed_services;
 use crate::decisions::initialization::{self, RaftRecord};
-use crate::decisions::listeners::report_unreachable;
-use crate::decisions::members::{copy_exclusive_metadata, copy_metadata, label_pods, push};
 use crate::decisions::outcome::Outcome;
-use crate::decisions::restarts::{
-    PriorRestarts, decide_rollout, restart, restart_name_servers, rollout_views,
-};
 use crate::decisions::states::{self, decide_groups};
-use crate::decisions::topology::decide_topology;
-use crate::decisions::{
-    access, admission, controller_commands, controllers, delete, key_moves, lost_nodes, lost_volumes, relays,
-};
+use crate::decisions::{access, delete, key_moves};
 use crate::desired::Desired;
 use crate::labels::FINALIZER;
 use crate::object::Object;
@@ -37,6 +26,8 @@ use crate::status::{self, stalled};
 use crate::step::{Action, Plan, Step, WRITE_FAILED, Waiting};
 use crate::topology::Topology;
 use crate::{faults, resources};
+
+mod reconcile;
 
 /// Decides what to do next.
 pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan {
@@ -95,8 +86,8 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
     }
 
     if desired.is_paused() {
-        outcome.steps = open_closed_services(observed);
-        key_moves::plan(desired, &mut outcome);
+        let moves = key_moves::plan(desired, &mut outcome);
+        outcome.steps = [open_closed_services(observed), moves].concat();
         return outcome;
     }
 
@@ -145,72 +136,6 @@ fn decide(desired: &Desired, members: &ObservedMembers) -> Outcome {
         return outcome;
     }
 
-    reconcile(desired, members, &mut outcome);
+    outcome.steps = reconcile::reconcile(desired, members, &mut outcome);
     outcome
-}
-
-fn reconcile(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
-    let views = rollout_views(desired, members, &outcome.records);
-    let name_servers = restart_name_servers(desired, members, &views, outcome);
-    let phase = controllers::plan_restarts(desired, members, name_servers, outcome);
-    let decision = decide_rollout(desired, members, &views, &phase, outcome);
-
-    let (topology, volumes) = decide_topology(desired, members, outcome, &decision);
-    outcome.listed = topology.name_servers.listed;
-    let built = resources::build(desired, &topology);
-
-    let mut disruptions = controller_commands::requested(desired, members, outcome);
-    outcome.waiting.extend(retired_by_restore(desired, members));
-    outcome.waiting.extend(mqtt_home::wait(desired, &outcome.records, outcome.mqtt_home));
-    outcome.waiting.extend(crate::archive::invalid_claims(desired, outcome.records.next));
-
-    let with_volumes =
-        || volumes.iter().filter_map(|(index, volumes)| Some((*index, members.groups.get(index)?, volumes)));
-    for (_, group, volumes) in with_volumes() {
-        recreate_unbound(group, volumes, outcome);
-    }
-
-    let access = access::decide(desired, &topology);
-    outcome.steps.extend(access.steps);
-    outcome.waiting.extend(access.waiting);
-    ensure_children(desired, &built, outcome, &mut disruptions);
-    admission::report(desired, built.iter().chain(&access.objects), outcome);
-    delete_leftovers(desired, members, &built, outcome);
-
-    for (index, group, volumes) in with_volumes() {
-        grow(group, desired.names.group(index), volumes, outcome);
-    }
-    annotate_claims(desired, members, &volumes, outcome);
-    update_common_metadata(desired, outcome);
-    label_pods(desired, members, outcome);
-
-    // Calls to members do not delay a disruptive step. Steps that depend on such a call wait for the members'
-    // confirmation.
-    let has_other_steps = !outcome.steps.is_empty();
-    push(desired, members, &built, outcome);
-    outcome.steps.extend(access.refreshes);
-    outcome.steps.extend(initialization::initialize(desired, members, &outcome.raft));
-    outcome.waiting.extend(initialization::cannot_elect(desired, members, &outcome.raft));
-    outcome.steps.extend(controller_commands::forget(desired, members, &outcome.records));
-    copy_metadata(desired, members, outcome);
-    copy_exclusive_metadata(desired, outcome);
-    key_moves::plan(desired, outcome);
-    report_unreachable(desired, members, outcome);
-    outcome.waiting.extend(lost_nodes::report(desired));
-    outcome.waiting.extend(relays::wait(desired, &topology));
-
-    disruptions.extend(remove_claims(desired, members, outcome));
-    disruptions.extend(lost_volumes::replace(desired, members, outcome));
-    disruptions.extend(controllers::remove_claim(desired, members));
-    disruptions
-        .extend(views.iter().find_map(|view| controller_commands::move_master(desired, members, view)));
-    disruptions.extend(match phase {
-        PriorRestarts::InProgress(step) => step,
-        PriorRestarts::Idle => restart(desired, members, &decision, outcome),
-    });
-    outcome.waiting.extend(decision.waiting);
-
-    if !has_other_steps {
-        outcome.steps.extend(disruptions.into_iter().take(1));
-    }
 }

@@ -23,19 +23,15 @@ use crate::step::{ADOPTED_EVENT, Action, Disruption, MIGRATION_EVENT, Step, Wait
 /// Number of static ConfigMap versions that are retained for a rollback.
 const RETAINED_STATIC_CONFIGS: usize = 3;
 
-/// Plans the writes of child resources. Non-disruptive ones go to `outcome.steps`, the others to `disruptions`.
-pub(crate) fn ensure_children(
-    desired: &Desired,
-    built: &[Object],
-    outcome: &mut Outcome,
-    disruptions: &mut Vec<Step>,
-) {
+/// Returns the writes of child resources. Some of them may be disruptive.
+pub(crate) fn ensure_children(desired: &Desired, built: &[Object], outcome: &mut Outcome) -> Vec<Step> {
+    let mut steps = Vec::new();
     for object in built {
         let Some(observed) = desired.observed.objects.get(&object.reference) else {
             let is_empty_set =
                 object.reference.kind == Kind::StatefulSet && replicas(&object.json) == Some(0);
             if !is_empty_set || may_create_empty(desired, outcome, object) {
-                outcome.steps.push(create(object));
+                steps.push(create(object));
             }
             continue;
         };
@@ -54,18 +50,18 @@ pub(crate) fn ensure_children(
             // The content is generated only on creation, so an apply would not restore it.
             let reason = format!("{} has no {key}: it is recreated", object.reference);
             let action = Action::Delete { object: object.reference.clone(), uid: observed.uid.clone() };
-            outcome.steps.push(Step::non_disruptive(action, reason));
+            steps.push(Step::non_disruptive(action, reason));
             continue;
         }
 
         let Some(why) = ensure::difference(desired, object, observed) else { continue };
         let step = update(desired, outcome, object, observed, why);
-        if step.disruption != Disruption::None {
-            disruptions.push(step);
-        } else if !needs_recreation(desired, object) {
-            outcome.steps.push(step);
+        if step.disruption != Disruption::None || !needs_recreation(desired, object) {
+            steps.push(step);
         }
     }
+
+    steps
 }
 
 /// Returns the step that updates an object. It is disruptive only if it removes pods of a StatefulSet.
@@ -171,7 +167,7 @@ pub(crate) fn delete_leftovers(
     members: &ObservedMembers,
     built: &[Object],
     outcome: &mut Outcome,
-) {
+) -> Vec<Step> {
     let wanted: BTreeSet<&ObjectRef> = built.iter().map(|object| &object.reference).collect();
     let mounted: BTreeSet<&String> = desired.observed.pods.iter().flat_map(|pod| &pod.config_maps).collect();
     let mut former: BTreeMap<String, Vec<(&ObjectRef, Option<Timestamp>)>> = BTreeMap::new();
@@ -218,11 +214,13 @@ pub(crate) fn delete_leftovers(
         obsolete.extend(configs.iter().skip(RETAINED_STATIC_CONFIGS - 1).map(|(reference, _)| *reference));
     }
 
+    let mut steps = Vec::new();
     for reference in obsolete {
         let uid = desired.observed.objects[reference].uid.clone();
         let reason = format!("{reference} is not needed any more");
-        outcome.steps.push(Step::non_disruptive(Action::Delete { object: reference.clone(), uid }, reason));
+        steps.push(Step::non_disruptive(Action::Delete { object: reference.clone(), uid }, reason));
     }
+    steps
 }
 
 /// Whether an orphan that is not desired is handled like any other child resource. Most are not, because they may be a

@@ -15,12 +15,18 @@ use crate::resources::volume_annotations;
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::step::{Action, Disruption, Step};
 
-pub(crate) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volumes, outcome: &mut Outcome) {
+pub(crate) fn grow(
+    group: &ObservedGroup,
+    name: String,
+    volumes: &volumes::Volumes,
+    outcome: &mut Outcome,
+) -> Vec<Step> {
+    let mut steps = Vec::new();
     for (name, patch) in &volumes.patches {
         let Some(claim) = group.claims.values().find(|claim| claim.name == *name) else { continue };
         let action = patch_claim(claim, patch.clone());
         let reason = format!("volume claim {name} is updated to match the manifest");
-        outcome.steps.push(Step { event: Some("VolumeResized"), ..Step::non_disruptive(action, reason) });
+        steps.push(Step { event: Some("VolumeResized"), ..Step::non_disruptive(action, reason) });
     }
 
     let claims = group.claims.values();
@@ -34,23 +40,24 @@ pub(crate) fn grow(group: &ObservedGroup, name: String, volumes: &volumes::Volum
     if let Some(set) = group.workload.set.filter(|set| volumes.recreate_set && !set.object.deleting) {
         let reason = format!("{name} is recreated with a new volume claim template; its pods keep running");
         let uid = set.object.uid.clone();
-        outcome.steps.push(Step::non_disruptive(Action::OrphanStatefulSet { name, uid }, reason));
+        steps.push(Step::non_disruptive(Action::OrphanStatefulSet { name, uid }, reason));
     }
+    steps
 }
 
 /// Deletes unbound PVCs whose request is outdated. This happens while their StatefulSet is absent, because it creates
 /// missing PVCs from its template only when it is created.
-pub(crate) fn recreate_unbound(group: &ObservedGroup, volumes: &volumes::Volumes, outcome: &mut Outcome) {
+pub(crate) fn recreate_unbound(group: &ObservedGroup, volumes: &volumes::Volumes) -> Vec<Step> {
+    let mut steps = Vec::new();
     for claim in group.claims.values().filter(|claim| volumes.recreate_claims.contains(&claim.name)) {
         let reason =
             format!("volume claim {} never had a volume; it is recreated to match the manifest", claim.name);
         let name = claim.name.clone();
         let uid = claim.uid.clone();
         let resource_version = Some(claim.resource_version.clone());
-        outcome
-            .steps
-            .push(Step::non_disruptive(Action::DeleteClaim { claim: name, uid, resource_version }, reason));
+        steps.push(Step::non_disruptive(Action::DeleteClaim { claim: name, uid, resource_version }, reason));
     }
+    steps
 }
 
 /// Adopts the volumes of the cluster with uid `predecessor`, before anything else is recorded or created.
@@ -88,9 +95,9 @@ pub(crate) fn annotate_claims(
     desired: &Desired,
     members: &ObservedMembers,
     volumes: &AllVolumes,
-    outcome: &mut Outcome,
-) {
+) -> Vec<Step> {
     let uid = &desired.observed.cluster.uid;
+    let mut steps = Vec::new();
     for (index, group) in &members.groups {
         let is_recreated = |claim: &ObservedPvc| {
             volumes.get(index).is_some_and(|all| all.recreate_claims.contains(&claim.name))
@@ -116,23 +123,25 @@ pub(crate) fn annotate_claims(
 
             if annotations != json!({}) {
                 let action = patch_claim(claim, json!({ "metadata": { "annotations": annotations } }));
-                outcome.steps.push(Step::non_disruptive(
+                steps.push(Step::non_disruptive(
                     action,
                     format!("volume claim {} is annotated with its owner", claim.name),
                 ));
             }
         }
     }
+    steps
 }
 
 /// Updates the labels and annotations that PVCs have from `spec.commonMetadata`.
-pub(crate) fn update_common_metadata(desired: &Desired, outcome: &mut Outcome) {
+pub(crate) fn update_common_metadata(desired: &Desired) -> Vec<Step> {
     let record = volume_annotations::common_metadata_record(desired);
     let is_outdated = |claim: &&ObservedPvc| {
         let is_ours = claim.annotations.contains_key(CLUSTER_UID);
         is_ours && !claim.deleting && claim.annotations.get(COMMON_METADATA) != record.as_ref()
     };
 
+    let mut steps = Vec::new();
     for claim in desired.observed.claims.iter().filter(is_outdated) {
         let mut patch = json!({ "metadata": { "annotations": { COMMON_METADATA: record } } });
         let before =
@@ -145,8 +154,9 @@ pub(crate) fn update_common_metadata(desired: &Desired, outcome: &mut Outcome) {
 
         let reason =
             format!("volume claim {} gets the labels and annotations of spec.commonMetadata", claim.name);
-        outcome.steps.push(Step::non_disruptive(patch_claim(claim, patch), reason));
+        steps.push(Step::non_disruptive(patch_claim(claim, patch), reason));
     }
+    steps
 }
 
 /// Deletes the PVC of a permanently removed member, if `storage.whenScaled` is `Delete`.

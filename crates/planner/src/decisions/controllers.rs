@@ -22,7 +22,7 @@ pub(crate) fn topology(
     outcome: &mut Outcome,
 ) -> Option<ControllerTopology> {
     let effective = desired.effective.controllers.as_ref()?;
-    let spec = desired.spec().controllers_in_effect()?;
+    let volumes = decide_volumes(desired, members)?;
     let wanted = effective.replicas;
     let all = &members.controllers;
 
@@ -58,9 +58,6 @@ pub(crate) fn topology(
         outcome.waiting.push(Waiting::pending("ScalingIn", message));
     }
 
-    let volumes = volumes::decide_group(desired, all, &VolumeTemplate::of_controllers(&spec.storage));
-    recreate_unbound(all, &volumes, outcome);
-    grow(all, desired.names.controllers(), &volumes, outcome);
     outcome.waiting.extend(
         volumes
             .waiting
@@ -74,6 +71,24 @@ pub(crate) fn topology(
         min_in_sync_replicas: min_in_sync(desired, members, effective.min_in_sync_replicas),
         volume: volumes.template,
     })
+}
+
+/// Returns the steps that change the controllers' volumes.
+pub(crate) fn update_volumes(
+    desired: &Desired,
+    members: &ObservedMembers,
+    outcome: &mut Outcome,
+) -> Vec<Step> {
+    let Some(volumes) = decide_volumes(desired, members) else { return Vec::new() };
+
+    let mut steps = recreate_unbound(&members.controllers, &volumes);
+    steps.extend(grow(&members.controllers, desired.names.controllers(), &volumes, outcome));
+    steps
+}
+
+fn decide_volumes(desired: &Desired, members: &ObservedMembers) -> Option<volumes::Volumes> {
+    let spec = desired.effective.controllers.as_ref().and(desired.spec().controllers_in_effect())?;
+    Some(volumes::decide_group(desired, &members.controllers, &VolumeTemplate::of_controllers(&spec.storage)))
 }
 
 /// Returns the `minInSyncReplicas` to configure. It is raised only when every group has that many members in sync,

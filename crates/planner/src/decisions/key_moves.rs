@@ -26,9 +26,9 @@ const MAX_TOPICS_PER_STEP: usize = 16;
 
 /// Plans the changes of queue lists, and reports what moves wait for. A paused cluster only finishes the moves that
 /// have closed queues.
-pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) {
+pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
     if desired.spec().stopped {
-        return;
+        return Vec::new();
     }
 
     let mut changes: BTreeMap<ChangeKind, Vec<ListChange>> = BTreeMap::new();
@@ -68,6 +68,7 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) {
         );
     }
 
+    let mut steps = Vec::new();
     for (kind, mut changes) in changes {
         if kind == ChangeKind::Move {
             changes.truncate(MAX_TOPICS_PER_STEP);
@@ -76,8 +77,9 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) {
             Vec::from_iter(changes.iter().take(MAX_TOPICS_PER_STEP).map(|change| &*change.reason)).join("; ");
         let step =
             Step { event: kind.event(), ..Step::non_disruptive(Action::ChangeQueueLists(changes), reason) };
-        outcome.steps.push(step);
+        steps.push(step);
     }
+    steps
 }
 
 fn phase_of(kind: ChangeKind) -> Option<&'static str> {

@@ -26,8 +26,14 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 const FAILOVER_REPORTED_MS: u64 = 600_000;
 
 /// Pushes the stored live settings to members. Their mounted file gets the same content only about a minute later.
-pub(crate) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object], outcome: &mut Outcome) {
+pub(crate) fn push(
+    desired: &Desired,
+    members: &ObservedMembers,
+    built: &[Object],
+    outcome: &mut Outcome,
+) -> Vec<Step> {
     let groups = members.groups.iter().map(|(index, group)| (desired.names.live_config(*index), group));
+    let mut steps = Vec::new();
     for (name, group) in groups.chain([(desired.names.controllers_live_config(), &members.controllers)]) {
         let Some(object) =
             built.iter().find(|object| object.reference == ObjectRef::new(Kind::ConfigMap, &name))
@@ -61,12 +67,14 @@ pub(crate) fn push(desired: &Desired, members: &ObservedMembers, built: &[Object
 
             let reason = format!("{pod} applies revision {revision} of its settings");
             let action = Action::PushConfig { pod, revision, properties };
-            outcome.steps.push(Step { event: Some("ConfigApplied"), ..Step::non_disruptive(action, reason) });
+            steps.push(Step { event: Some("ConfigApplied"), ..Step::non_disruptive(action, reason) });
         }
     }
+    steps
 }
 
-pub(crate) fn label_pods(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
+pub(crate) fn label_pods(desired: &Desired, members: &ObservedMembers) -> Vec<Step> {
+    let mut steps = Vec::new();
     for (index, group) in &members.groups {
         for (ordinal, pod) in group.workload.pods.iter().filter(|(_, pod)| !pod.terminating) {
             let Some(role) = group.master().role_of(*ordinal).map(BrokerRole::as_str) else { continue };
@@ -87,10 +95,11 @@ pub(crate) fn label_pods(desired: &Desired, members: &ObservedMembers, outcome: 
                     );
                     step.event = Some(FAILOVER_EVENT);
                 }
-                outcome.steps.push(step);
+                steps.push(step);
             }
         }
     }
+    steps
 }
 
 /// Returns the failover that elected a group's current master, if it was recent and not a switchover.
@@ -108,7 +117,8 @@ fn recent_failover<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Observed
 /// immediately, because producers cannot send to such a topic until then. An ordered topic without a fixed queue list is
 /// copied only after it is drained, so that new messages are not read before old ones. Dead letters move last, because
 /// they are listed twice from then until the group is gone.
-pub(crate) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) {
+pub(crate) fn copy_exclusive_metadata(desired: &Desired, outcome: &Outcome) -> Vec<Step> {
+    let mut steps = Vec::new();
     for from in outcome.records.in_state(GroupState::Draining) {
         let Some(Observation::Known(found)) = desired.observed.drains.get(&from) else { continue };
         if key_moves::hold_on_leaving(desired, from).is_some() {
@@ -140,8 +150,9 @@ pub(crate) fn copy_exclusive_metadata(desired: &Desired, outcome: &mut Outcome) 
                  the others"
             ),
         };
-        outcome.steps.push(Step::non_disruptive(Action::CopyExclusiveMetadata { from, what }, reason));
+        steps.push(Step::non_disruptive(Action::CopyExclusiveMetadata { from, what }, reason));
     }
+    steps
 }
 
 /// Whether a new group copies metadata from the others. Without their users it would reject every client.
@@ -150,18 +161,19 @@ pub(super) fn inherits(desired: &Desired) -> bool {
     spec.brokers.topic_inheritance != TopicInheritance::None || spec.acl.super_user_secret_ref.is_some()
 }
 
-pub(crate) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
+pub(crate) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcome: &Outcome) -> Vec<Step> {
     if !inherits(desired) {
-        return;
+        return Vec::new();
     }
 
     let ready = |index: &u32| members.groups.get(index).is_some_and(ObservedGroup::master_is_ready);
     // Do not wait for unavailable groups. Topics that only they have remain there.
     let from = Vec::from_iter(outcome.records.in_state(GroupState::Active).filter(ready));
     if from.is_empty() {
-        return;
+        return Vec::new();
     }
 
+    let mut steps = Vec::new();
     for to in outcome.records.in_state(GroupState::Joining).filter(ready) {
         if let Some(Observation::Known(missing)) = desired.observed.copies.get(&to)
             && *missing > 0
@@ -169,7 +181,8 @@ pub(crate) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcom
             let others = format_groups(&from);
             let reason =
                 format!("broker group {to} gets {missing} topics and subscription groups of {others}");
-            outcome.steps.push(Step::non_disruptive(Action::CopyMetadata { from: from.clone(), to }, reason));
+            steps.push(Step::non_disruptive(Action::CopyMetadata { from: from.clone(), to }, reason));
         }
     }
+    steps
 }
