@@ -10,11 +10,14 @@ use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::api::{ApiResource, DynamicObject, ListParams};
 use kube::{Api, Client};
 use planner::access::{Record, is_server, sources};
-use planner::last_accepted;
 use planner::labels::{CLUSTER, COMPONENT, Part};
+use planner::last_accepted;
 use planner::names::Names;
 use planner::object::{Kind, ObjectRef};
-use planner::observed::{Observation, Observed, ObservedCluster, ObservedNode, ObservedObject, ObservedPvc, ObservedStorageClass, ObservedVolume, OperatorSettings, volumes_to_read};
+use planner::observed::{
+    Observation, Observed, ObservedCluster, ObservedNode, ObservedObject, ObservedPvc, ObservedStorageClass,
+    ObservedVolume, OperatorSettings, volumes_to_read,
+};
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -7,7 +7,10 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::core::params::ListParams;
 use planner::last_accepted;
 use planner::object::{Kind, ObjectRef};
-use planner::observed::{Observation, Observed, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass, OperatorSettings};
+use planner::observed::{
+    Observation, Observed, ObservedNode, ObservedObject, ObservedPod, ObservedPvc, ObservedStorageClass,
+    OperatorSettings,
+};
 use serde_json::Value;
 
 use super::operator_settings::operator_settings;

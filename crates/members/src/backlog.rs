@@ -9,7 +9,7 @@ use admin::transactions::{self, Open};
 use client::broker::{self, PullStatus, Queue};
 use client::message::read_records;
 use client::{Client, RequestError, replica, survey};
-use planner::observed::UNREAD_TOPIC_PREFIX;
+use planner::observed::ReaderId;
 use protocol::names;
 use protocol::properties::names::REAL_TOPIC;
 use protocol::requests::PullMessage;
@@ -114,7 +114,7 @@ pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> 
         let max_lag_ms = i64::try_from(max_lag.as_millis()).unwrap_or(i64::MAX);
         for name in scope.topics.iter().filter(|name| snapshot.topics.contains_key(*name)) {
             let readers = late_readers::of_topic(master, &snapshot, name, max_lag_ms).await?;
-            late.insert(name.clone(), readers.into_keys().collect());
+            late.insert(name.clone(), readers.keys().map(ReaderId::to_string).collect());
         }
     }
 
@@ -259,9 +259,9 @@ fn list_unread(snapshot: &Snapshot) -> Vec<Unread> {
     let mut all = Vec::new();
     for (name, topic) in &snapshot.topics {
         if is_for_consumers(name) {
-            all.extend(snapshot.unread_by_reader(name, topic).into_iter().map(|(group, reader)| Unread {
+            all.extend(snapshot.unread_by_reader(name, topic).into_iter().map(|(id, reader)| Unread {
                 topic: name.clone(),
-                group: Some(group).filter(|group| !group.starts_with(UNREAD_TOPIC_PREFIX)),
+                group: id.group_name().map(str::to_owned),
                 is_connected: reader.is_connected,
                 messages: reader.unread,
             }));

@@ -10,7 +10,7 @@ use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
 use planner::observed::GroupState;
-use planner::observed::MQTT_SESSIONS;
+use planner::observed::ReaderId;
 use protocol::bodies::acl::subject;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -252,7 +252,11 @@ impl MasterState {
             let passed = queues
                 .filter(|(_, at)| at.last_update_timestamp < oldest_ms)
                 .map(|(id, at)| (id, at.max_offset));
-            backlogs.entry(topic).or_default().offsets.insert(MQTT_SESSIONS.to_owned(), passed.collect());
+            backlogs
+                .entry(topic)
+                .or_default()
+                .offsets
+                .insert(ReaderId::MqttSessions.to_string(), passed.collect());
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use planner::observed::ReaderId;
 use tokio::time::Instant;
 
 use crate::drain::remaining::Idle;
@@ -21,7 +22,7 @@ pub(crate) struct IdleTimes {
 #[derive(Debug)]
 struct Check {
     at: Instant,
-    idle: BTreeMap<String, Since>,
+    idle: BTreeMap<ReaderId, Since>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -36,18 +37,18 @@ impl IdleTimes {
     pub(crate) fn record(
         &mut self,
         (cluster, group): (&str, &str),
-        idle: &BTreeMap<String, Idle>,
+        idle: &BTreeMap<ReaderId, Idle>,
         now: Instant,
-    ) -> BTreeMap<String, Duration> {
+    ) -> BTreeMap<ReaderId, Duration> {
         self.checks.retain(|_, check| now.duration_since(check.at) <= MAX_CHECK_GAP);
         let key = (cluster.to_owned(), group.to_owned());
         let before = self.checks.remove(&key);
-        let since = |name: &String, state: &Idle| {
+        let since = |name: &ReaderId, state: &Idle| {
             let earlier = before.as_ref().and_then(|check| check.idle.get(name));
             let unchanged = earlier.filter(|earlier| earlier.consumed == state.consumed);
             Since { first: unchanged.map_or(now, |earlier| earlier.first), consumed: state.consumed }
         };
-        let current: BTreeMap<String, Since> =
+        let current: BTreeMap<ReaderId, Since> =
             idle.iter().map(|(name, state)| (name.clone(), since(name, state))).collect();
         let times =
             current.iter().map(|(name, since)| (name.clone(), now.duration_since(since.first))).collect();
@@ -63,11 +64,11 @@ mod tests {
     #[test]
     fn idle_time_resets_on_consumption_connection_or_a_gap_in_checks() {
         let start = Instant::now();
-        let idle = |consumed| BTreeMap::from([("g".to_owned(), Idle { remaining: 1, consumed })]);
+        let idle = |consumed| BTreeMap::from([(ReaderId::group("g"), Idle { remaining: 1, consumed })]);
         let mut times = IdleTimes::default();
-        let mut check = |second: u64, idle: &BTreeMap<String, Idle>| {
+        let mut check = |second: u64, idle: &BTreeMap<ReaderId, Idle>| {
             let now = start + Duration::from_secs(second);
-            times.record(("ns/c", "c-broker-0"), idle, now).get("g").map(Duration::as_secs)
+            times.record(("ns/c", "c-broker-0"), idle, now).get(&ReaderId::group("g")).map(Duration::as_secs)
         };
         let cases = [
             ("the first time", 0, idle(3), Some(0)),
@@ -87,11 +88,11 @@ mod tests {
     #[test]
     fn drains_are_tracked_separately_and_expire() {
         let start = Instant::now();
-        let idle = BTreeMap::from([("g".to_owned(), Idle::default())]);
+        let idle = BTreeMap::from([(ReaderId::group("g"), Idle::default())]);
         let mut times = IdleTimes::default();
         times.record(("ns/a", "x"), &idle, start);
         let later = times.record(("ns/b", "x"), &idle, start + Duration::from_secs(10));
-        assert_eq!(later["g"], Duration::ZERO);
+        assert_eq!(later[&ReaderId::group("g")], Duration::ZERO);
         times.record(("ns/b", "x"), &idle, start + MAX_CHECK_GAP + Duration::from_secs(1));
         assert_eq!(times.checks.len(), 1);
     }

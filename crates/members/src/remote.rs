@@ -10,6 +10,7 @@ use client::{Connections, namesrv};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use planner::observed::ReaderId;
 use planner::observed::{
     ExclusiveMetadata, GroupState, IdleGroup, LateReader, Observation, ObservedBroker, ObservedController,
     ObservedDrain, ObservedTopics,
@@ -140,7 +141,7 @@ impl RemoteMembers {
         &self,
         cluster: &str,
         topic: &str,
-        readers: BTreeMap<String, Reader>,
+        readers: BTreeMap<ReaderId, Reader>,
     ) -> Option<Vec<LateReader>> {
         let now = Instant::now();
         let offline = readers.iter().filter(|(_, reader)| !reader.is_connected);
@@ -157,7 +158,7 @@ impl RemoteMembers {
         Some(
             names
                 .into_iter()
-                .map(|name| LateReader { offline_for: times.get(&name).copied(), name })
+                .map(|reader| LateReader { offline_for: times.get(&reader).copied(), reader })
                 .collect(),
         )
     }
@@ -215,9 +216,9 @@ impl RemoteMembers {
             ProducerRoutes { writable: true, ..ProducerRoutes::default() }
         });
         let times = self.idle.lock().record((cluster, group), &outstanding.idle, Instant::now());
-        let idle = outstanding.idle.into_iter().map(|(name, idle)| {
-            let idle_for = times.get(&name).copied().map_or(Observation::Unknown, Observation::Known);
-            IdleGroup { name, remaining: idle.remaining, idle_for }
+        let idle = outstanding.idle.into_iter().map(|(reader, idle)| {
+            let idle_for = times.get(&reader).copied().map_or(Observation::Unknown, Observation::Known);
+            IdleGroup { reader, remaining: idle.remaining, idle_for }
         });
         Observation::Known(ObservedDrain {
             routes_are_read_only: !routes.writable,

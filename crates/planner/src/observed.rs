@@ -5,6 +5,7 @@
 
 mod archive;
 pub(crate) mod parse;
+mod readers;
 pub mod switchover;
 mod topics;
 pub(crate) mod volumes;
@@ -25,6 +26,7 @@ pub use archive::{ObservedArchive, ObservedMembership};
 /// The recorded state of a broker group.
 pub use manifest::cluster::status::{ArchiveRole, GroupState, GroupStatus, PrimaryActivity};
 pub use protocol::bodies::archive::ArchiveReason;
+pub use readers::ReaderId;
 pub use topics::{LateReader, MasterTopics, NameServerLists, ObservedTopics, Obstacle, TopicCopy};
 pub use volumes::{ObservedVolume, volumes_to_read};
 
@@ -496,17 +498,10 @@ pub struct ExclusiveMetadata {
     pub has_loss_counts: bool,
 }
 
-/// The name under which a drain lists all persistent MQTT sessions as one [`IdleGroup`]. No consumer group can have it.
-pub const MQTT_SESSIONS: &str = "MQTT sessions";
-/// A drain lists a topic that no consumer group reads as an [`IdleGroup`], with this before the topic's name.
-pub const UNREAD_TOPIC_PREFIX: &str = "topic ";
-/// The name of an [`IdleGroup`] starts with this if it is a shared MQTT subscription.
-pub(crate) const MQTT_SHARE_PREFIX: &str = "mqtt-share-";
-
-/// A consumer group that has unread messages but no consumers.
+/// A reader that has unread messages but no consumers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdleGroup {
-    pub name: String,
+    pub reader: ReaderId,
     pub remaining: u64,
     /// How long it has been idle, as far as known.
     pub idle_for: Observation<std::time::Duration>,

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use queue_list::LayoutState;
 
-use crate::observed::{GroupState, ObservedTopics};
+use crate::observed::{GroupState, ObservedTopics, ReaderId};
 
 pub mod affected;
 mod holds;
@@ -29,9 +29,6 @@ pub use wait::Wait;
 
 /// Remoting clients fetch routes every 30 seconds. The rest covers rounding and the request itself.
 pub const ROUTE_TIME: Duration = Duration::from_secs(32);
-
-/// The name of a [`LateReader`] that stands for uncommitted messages. No consumer group can have it.
-pub const OPEN_TRANSACTIONS: &str = "open transactions";
 
 /// The reason of conditions and events while keys move.
 pub(crate) const MOVING_KEYS: &str = "MovingKeys";
@@ -76,7 +73,7 @@ pub struct ListChange {
     pub kind: ChangeKind,
     pub writes: Vec<ListWrite>,
     /// The readers that a move does not wait for.
-    pub ignored_readers: BTreeSet<String>,
+    pub ignored_readers: BTreeSet<ReaderId>,
     /// Whether keys leave a broker group that no longer exists, whose consumers cannot be checked.
     pub abandons_group: bool,
     pub reason: String,

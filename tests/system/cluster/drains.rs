@@ -8,7 +8,7 @@ use ::members::documents::{Session, Target};
 use ::members::{DrainTarget, Group, Master, Members, MetadataCopy, NameServer, RemoteMembers};
 use manifest::cluster::status::GroupState;
 use planner::documents::PlanInput;
-use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain};
+use planner::observed::{ExclusiveMetadata, Observation, ObservedDrain, ReaderId};
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
@@ -46,8 +46,12 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
         Observation::Unknown => panic!("the brokers answer"),
     };
     let unread = drain_status();
-    let idle = Vec::from_iter(unread.idle.iter().map(|idle| (idle.name.as_str(), idle.remaining)));
-    assert_eq!(idle, [("topic Held", 5)], "its first consumer group may want all messages");
+    let idle = Vec::from_iter(unread.idle.iter().map(|idle| (idle.reader.clone(), idle.remaining)));
+    assert_eq!(
+        idle,
+        [(ReaderId::FirstOfTopic("Held".to_owned()), 5)],
+        "its first consumer group may want all messages"
+    );
     assert_eq!((unread.remaining, unread.routes_are_read_only), (0, false));
 
     // This consumer is connected only to the other broker group and has never consumed from this one.
@@ -66,8 +70,8 @@ fn drain_is_blocked_by_consumer_lag_and_writable_routes() {
     let alone = until("the broker to notice the disconnect", || {
         Some(drain_status()).filter(|drain_status| drain_status.remaining == 0)
     });
-    let idle: Vec<(&str, u64)> = alone.idle.iter().map(|idle| (idle.name.as_str(), idle.remaining)).collect();
-    assert_eq!(idle, [(READERS, 1)]);
+    let idle = Vec::from_iter(alone.idle.iter().map(|idle| (idle.reader.clone(), idle.remaining)));
+    assert_eq!(idle, [(ReaderId::group(READERS), 1)]);
 
     commit(&mut broker, 1, 2);
     assert_eq!(drain_status(), ObservedDrain::default());
@@ -319,7 +323,7 @@ fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group(
                     .idle
                     .iter()
                     .zip(expected)
-                    .all(|(idle, name)| idle.name.starts_with(name) && idle.remaining == 2);
+                    .all(|(idle, name)| idle.reader.to_string().starts_with(name) && idle.remaining == 2);
             (drain.remaining == 0 && is_expected).then_some(())
         })
     };
@@ -353,7 +357,13 @@ fn drain_waits_for_an_offline_mqtt_session_and_the_planner_finds_the_home_group(
         device.write_all(&[0x40, 2, publish[6], publish[7]]).expect("a PUBACK is sent");
     }
     until("the shared subscription to pass the messages", || {
-        client.drain(&other).known()?.idle.iter().all(|idle| idle.name == "MQTT sessions").then_some(())
+        client
+            .drain(&other)
+            .known()?
+            .idle
+            .iter()
+            .all(|idle| idle.reader == ReaderId::MqttSessions)
+            .then_some(())
     });
     disconnect(device);
     until_idle(&[]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Client, broker, now_ms};
+use planner::observed::ReaderId;
 
 use super::QueryError;
 use super::remaining::{Reader, Snapshot};
@@ -17,7 +18,7 @@ pub(crate) async fn of_topic(
     snapshot: &Snapshot,
     name: &str,
     max_lag_ms: i64,
-) -> Result<BTreeMap<String, Reader>, QueryError> {
+) -> Result<BTreeMap<ReaderId, Reader>, QueryError> {
     let mut topic = snapshot.topics[name].clone();
     let mut readers = snapshot.unread_by_reader(name, &topic);
     if !readers.values().any(|reader| reader.is_connected) {
@@ -31,10 +32,12 @@ pub(crate) async fn of_topic(
     }
 
     let behind = snapshot.unread_by_reader(name, &topic);
-    readers.retain(|group, reader| {
-        let is_lite = snapshot.unread_lite.contains_key(&format!("{name}@{group}"));
+    readers.retain(|id, reader| {
+        let is_lite = id
+            .group_name()
+            .is_some_and(|group| snapshot.unread_lite.contains_key(&format!("{name}@{group}")));
         let tolerance = if is_lite { MAX_LITE_LAG } else { 0 };
-        !reader.is_connected || behind.get(group).is_some_and(|behind| behind.unread > tolerance)
+        !reader.is_connected || behind.get(id).is_some_and(|behind| behind.unread > tolerance)
     });
     Ok(readers)
 }

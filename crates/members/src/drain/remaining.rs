@@ -28,7 +28,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use planner::observed::{MQTT_SESSIONS, UNREAD_TOPIC_PREFIX};
+use planner::observed::ReaderId;
 use protocol::names::{self, HALF_READER};
 use protocol::pop;
 
@@ -87,7 +87,7 @@ pub(crate) struct Connected {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Outstanding {
     pub(crate) remaining: u64,
-    pub(crate) idle: BTreeMap<String, Idle>,
+    pub(crate) idle: BTreeMap<ReaderId, Idle>,
     /// The unread messages of the consumer groups in `idle`, by `topic@group`.
     pub(crate) idle_lags: BTreeMap<String, u64>,
     /// The ordered topics that contribute to `remaining`.
@@ -116,7 +116,7 @@ pub(crate) struct Reader {
 
 impl Snapshot {
     /// Returns the readers that have not consumed the queues in `topic`, apart from MQTT sessions.
-    pub(crate) fn unread_by_reader(&self, name: &str, topic: &Topic) -> BTreeMap<String, Reader> {
+    pub(crate) fn unread_by_reader(&self, name: &str, topic: &Topic) -> BTreeMap<ReaderId, Reader> {
         let mut readers = BTreeMap::new();
         for group in self.expected_readers(name) {
             let is_connected = match presence(self, group, name) {
@@ -125,13 +125,13 @@ impl Snapshot {
             };
             let consumed = self.offsets(name, group).map_or(0, |offsets| offsets.values().sum());
             readers.insert(
-                group.to_owned(),
+                ReaderId::group(group),
                 Reader { unread: self.unread(name, topic, group), is_connected, consumed },
             );
         }
         if self.without_readers.contains(name) {
             let future = Reader { unread: lag(topic, |_| None), is_connected: false, consumed: 0 };
-            readers.insert(format!("{UNREAD_TOPIC_PREFIX}{name}"), future);
+            readers.insert(ReaderId::FirstOfTopic(name.to_owned()), future);
         }
 
         readers.retain(|_, reader| reader.unread > 0);
@@ -258,14 +258,14 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         }
     }
     for (topic, Idle { remaining, consumed }) in &snapshot.unread_mqtt {
-        let idle = outstanding.idle.entry(MQTT_SESSIONS.to_owned()).or_default();
+        let idle = outstanding.idle.entry(ReaderId::MqttSessions).or_default();
         idle.remaining = idle.remaining.saturating_add(*remaining);
         idle.consumed = idle.consumed.wrapping_add(*consumed);
-        lags.push((*remaining, format!("{MQTT_SESSIONS} on {topic}: at least {remaining}")));
+        lags.push((*remaining, format!("{} on {topic}: at least {remaining}", ReaderId::MqttSessions)));
     }
     for (name, topic) in snapshot.topics.iter().filter(|(name, _)| snapshot.without_readers.contains(*name)) {
         if let remaining @ 1.. = lag(topic, |_| None) {
-            outstanding.idle.insert(format!("{UNREAD_TOPIC_PREFIX}{name}"), Idle { remaining, consumed: 0 });
+            outstanding.idle.insert(ReaderId::FirstOfTopic(name.to_owned()), Idle { remaining, consumed: 0 });
             lags.push((remaining, format!("{name}: {remaining}, no consumer group")));
         }
     }
@@ -297,12 +297,12 @@ fn count_readers(
             Presence::Broadcasts => {}
             Presence::Offline | Presence::OtherTopics if kind(name) == Kind::DeadLetters => {}
             absent => {
-                let label = match absent {
-                    Presence::OtherTopics => format!("{group} (which no longer subscribes to {name})"),
-                    _ => group.to_owned(),
+                let reader = match absent {
+                    Presence::OtherTopics => ReaderId::unsubscribed(group, name),
+                    _ => ReaderId::group(group),
                 };
                 outstanding.idle_lags.insert(format!("{name}@{group}"), lag);
-                let idle = outstanding.idle.entry(label).or_default();
+                let idle = outstanding.idle.entry(reader).or_default();
                 idle.remaining = idle.remaining.saturating_add(lag);
                 let consumed = offsets.map_or(0, |offsets| offsets.values().sum());
                 // Reading lite topics moves no offset on their parent.
@@ -417,7 +417,7 @@ mod tests {
         for retry in ["%RETRY%g_1_T", "%RETRY%g_1+T"] {
             let mut found = snapshot("T", &[(0, 5)], "g_1", &[(0, 5)]);
             found.topics.insert(retry.to_owned(), queues(&[(0, 2)]));
-            assert_eq!(outstanding(&found).idle["g_1"].remaining, 2);
+            assert_eq!(outstanding(&found).idle[&ReaderId::group("g_1")].remaining, 2);
             assert_eq!(outstanding(&connect(found, "g_1", &[subscribes(&["T"])])).remaining, 2);
         }
     }
@@ -430,7 +430,7 @@ mod tests {
         };
         assert_eq!(outstanding(&lite(0)), Outstanding::default());
         assert_eq!(outstanding(&connect(lite(2), "g", &[subscribes(&["T"])])).remaining, 2);
-        assert_eq!(outstanding(&lite(2)).idle["g"], Idle { remaining: 2, consumed: -2 });
+        assert_eq!(outstanding(&lite(2)).idle[&ReaderId::group("g")], Idle { remaining: 2, consumed: -2 });
     }
 
     #[test]
@@ -468,7 +468,8 @@ mod tests {
             let idle =
                 idle.map(|(group, remaining, consumed)| (group.to_owned(), Idle { remaining, consumed }));
             let counts = outstanding(&found);
-            assert_eq!((counts.remaining, counts.idle), (remaining, idle.into_iter().collect()), "{name}");
+            let found = Vec::from_iter(counts.idle.iter().map(|(reader, idle)| (reader.to_string(), *idle)));
+            assert_eq!((counts.remaining, found), (remaining, Vec::from_iter(idle)), "{name}");
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use client::{Client, Connections, broker, queue_layouts};
 use futures::future::join_all;
+use planner::observed::ReaderId;
 use planner::queue_lists::{ChangeKind, ListChange, ListWrite};
 use protocol::bodies::queue_layout::SetQueueLayout;
 use protocol::bodies::topic_config::{TopicConfig, perm};
@@ -31,8 +32,8 @@ pub(crate) enum ChangeError {
     Request(String),
     #[error("its settings are still changing")]
     Changing,
-    #[error("its producers continue, because these did not catch up within {MAX_PAUSE:?}: {}", Vec::from_iter(.0.iter().cloned()).join(", "))]
-    SlowReaders(BTreeSet<String>),
+    #[error("its producers continue, because these did not catch up within {MAX_PAUSE:?}: {}", Vec::from_iter(.0.iter().map(ReaderId::to_string)).join(", "))]
+    SlowReaders(BTreeSet<ReaderId>),
 }
 
 impl From<QueryError> for ChangeError {

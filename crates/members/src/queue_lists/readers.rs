@@ -5,8 +5,9 @@ use std::ops::Range;
 
 use admin::transactions::{self, Open};
 use client::{Client, Connections, now_ms, queue_layouts, replica, survey};
-use planner::observed::{GroupState, MQTT_SESSIONS, ObservedTopics};
-use planner::queue_lists::OPEN_TRANSACTIONS;
+use planner::observed::GroupState;
+use planner::observed::ObservedTopics;
+use planner::observed::ReaderId;
 use protocol::bodies::open_transactions::OpenTransaction;
 use protocol::bodies::queue_layout::PauseQueues;
 use queue_list::LayoutState;
@@ -31,7 +32,7 @@ const TRANSACTIONS: Reader = Reader { unread: 1, is_connected: true, consumed: 0
 pub(crate) type ClosingQueues = BTreeMap<u32, BTreeMap<String, Range<u32>>>;
 
 /// Readers with unread messages, by topic and name.
-pub(crate) type Readers = BTreeMap<String, BTreeMap<String, Reader>>;
+pub(crate) type Readers = BTreeMap<String, BTreeMap<ReaderId, Reader>>;
 
 /// A master that has queues which keys leave.
 pub(crate) struct Source {
@@ -53,7 +54,7 @@ pub(crate) struct Source {
 /// The state of one topic's closing queues on one master.
 pub(crate) struct Backlog {
     pub(crate) ends: BTreeMap<i32, i64>,
-    pub(crate) readers: BTreeMap<String, Reader>,
+    pub(crate) readers: BTreeMap<ReaderId, Reader>,
 }
 
 /// Returns the queues that the prepared moves will close.
@@ -180,7 +181,7 @@ impl Source {
             let backlog = if self.transactions.iter().flatten().any(|(_, topic)| topic == name) {
                 Backlog {
                     ends: BTreeMap::new(),
-                    readers: [(OPEN_TRANSACTIONS.to_owned(), TRANSACTIONS)].into(),
+                    readers: [(ReaderId::OpenTransactions, TRANSACTIONS)].into(),
                 }
             } else {
                 let target = self.targets.entry(name.clone()).or_insert_with(|| topic.clone());
@@ -210,7 +211,7 @@ impl Source {
 
         for half in self.open_transactions().await? {
             if now_ms() - half.stored_at > MAX_LAG_MS {
-                late.entry(half.topic).or_default().insert(OPEN_TRANSACTIONS.to_owned(), TRANSACTIONS);
+                late.entry(half.topic).or_default().insert(ReaderId::OpenTransactions, TRANSACTIONS);
             }
         }
 
@@ -220,7 +221,7 @@ impl Source {
         {
             if now_ms() - oldest_ms > MAX_MQTT_LAG_MS {
                 let sessions = Reader { unread: 1, is_connected: false, consumed: oldest_ms };
-                late.entry(topic).or_default().insert(MQTT_SESSIONS.to_owned(), sessions);
+                late.entry(topic).or_default().insert(ReaderId::MqttSessions, sessions);
             }
         }
         Ok(late)
@@ -230,7 +231,7 @@ impl Source {
         &self,
         snapshot: &Snapshot,
         name: &str,
-    ) -> Result<BTreeMap<String, Reader>, QueryError> {
+    ) -> Result<BTreeMap<ReaderId, Reader>, QueryError> {
         if snapshot.unread_by_reader(name, &snapshot.topics[name]).values().any(|reader| reader.is_connected)
         {
             // A consumer with a filter passes other messages only when its pull returns.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use planner::observed::ReaderId;
 use tokio::time::Instant;
 
 use super::change::ChangeError;
@@ -19,7 +20,7 @@ pub(crate) struct Retries(HashMap<(String, String), Retry>);
 #[derive(Debug)]
 struct Retry {
     at: Instant,
-    slow_readers: BTreeSet<String>,
+    slow_readers: BTreeSet<ReaderId>,
 }
 
 impl Retries {
@@ -35,7 +36,7 @@ impl Retries {
     }
 
     /// Returns the readers that made the last attempt fail, perhaps none, unless the next attempt is due.
-    pub(crate) fn delay_of(&self, cluster: &str, topic: &str, now: Instant) -> Option<&BTreeSet<String>> {
+    pub(crate) fn delay_of(&self, cluster: &str, topic: &str, now: Instant) -> Option<&BTreeSet<ReaderId>> {
         let retry = self.0.get(&(cluster.to_owned(), topic.to_owned()))?;
         (now < retry.at).then_some(&retry.slow_readers)
     }

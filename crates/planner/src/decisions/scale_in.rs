@@ -6,9 +6,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, RetainedMessages, ScaleInPolicy};
 
-use crate::observed::{
-    IdleGroup, MQTT_SESSIONS, MQTT_SHARE_PREFIX, Observation, ObservedDrain, UNREAD_TOPIC_PREFIX,
-};
+use crate::observed::{IdleGroup, Observation, ObservedDrain, ReaderId};
 use crate::time::elapsed;
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
@@ -220,23 +218,23 @@ fn unread_ordered(topic: &str, observed: &ObservedDrain) -> String {
     )
 }
 
-fn unread_idle(IdleGroup { name, remaining, .. }: &IdleGroup) -> String {
-    match name.as_str() {
-        MQTT_SESSIONS => format!(
+fn unread_idle(IdleGroup { reader, remaining, .. }: &IdleGroup) -> String {
+    match reader {
+        ReaderId::MqttSessions => format!(
             "persistent MQTT sessions have not yet passed at least {remaining} messages; connected clients do so \
              within a minute. Connect the others, delete their sessions with gantry mqtt, let them expire, or set \
              scaleIn.idleGroups to Drop"
         ),
-        _ if name.starts_with(UNREAD_TOPIC_PREFIX) => format!(
-            "{name} has {remaining} messages and no consumer group; consume them from the first offset, delete the \
+        ReaderId::FirstOfTopic(topic) => format!(
+            "topic {topic} has {remaining} messages and no consumer group; consume them from the first offset, delete the \
              topic, let them expire, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter"
         ),
-        _ if name.starts_with(MQTT_SHARE_PREFIX) => format!(
-            "the shared MQTT subscription {name} has {remaining} messages to read and no clients; connect one, delete \
+        ReaderId::MqttShare { .. } => format!(
+            "the shared MQTT subscription {reader} has {remaining} messages to read and no clients; connect one, delete \
              its sessions with gantry mqtt, let them expire, or set scaleIn.idleGroups to Drop"
         ),
-        _ => format!(
-            "consumer group {name} has {remaining} messages to read and no consumers; start one, delete the consumer \
+        ReaderId::Group { .. } | ReaderId::OpenTransactions => format!(
+            "consumer group {reader} has {remaining} messages to read and no consumers; start one, delete the consumer \
              group, or set scaleIn.idleGroups to Drop"
         ),
     }
@@ -321,7 +319,7 @@ mod tests {
         let ordered = ObservedDrain { unread_ordered: vec!["t".to_owned()], ..full.clone() };
         let configured = ObservedDrain { order_configured: vec!["t".to_owned()], ..empty.clone() };
         let idle = |idle_for| ObservedDrain {
-            idle: vec![IdleGroup { name: "g".to_owned(), remaining: 3, idle_for }],
+            idle: vec![IdleGroup { reader: ReaderId::group("g"), remaining: 3, idle_for }],
             ..empty.clone()
         };
         let (unknown, hour) =
@@ -385,7 +383,7 @@ mod tests {
     #[test]
     fn mqtt_sessions_block_a_drain_like_an_idle_consumer_group() {
         let idle_for = Observation::Known(Duration::from_secs(90));
-        let idle = vec![IdleGroup { name: MQTT_SESSIONS.to_owned(), remaining: 3, idle_for }];
+        let idle = vec![IdleGroup { reader: ReaderId::MqttSessions, remaining: 3, idle_for }];
         let observed = ObservedDrain { routes_are_read_only: true, idle, ..ObservedDrain::default() };
         let blocked = drain(Observation::Known(&observed), 90);
         let Progress::Waiting { reason: "IdleGroup", message, .. } = decide(&blocked) else {
@@ -404,21 +402,21 @@ mod tests {
 
     #[test]
     fn unread_topic_is_not_presented_as_a_consumer_group() {
-        let name = format!("{UNREAD_TOPIC_PREFIX}Orders");
-        let message = unread_idle(&IdleGroup { name, remaining: 3, idle_for: Observation::Unknown });
+        let reader = ReaderId::FirstOfTopic("Orders".to_owned());
+        let message = unread_idle(&IdleGroup { reader, remaining: 3, idle_for: Observation::Unknown });
         assert!(message.starts_with("topic Orders has 3 messages and no consumer group;"), "{message}");
     }
 
     #[test]
     fn idle_shared_subscription_is_not_presented_as_a_consumer_group() {
-        let name = "mqtt-share-workers-1f".to_owned();
-        let message = unread_idle(&IdleGroup { name, remaining: 3, idle_for: Observation::Unknown });
+        let reader = ReaderId::group("mqtt-share-workers-1f");
+        let message = unread_idle(&IdleGroup { reader, remaining: 3, idle_for: Observation::Unknown });
         assert!(message.contains("gantry mqtt") && !message.contains("consumer group"), "{message}");
     }
 
     #[test]
     fn ordered_topic_message_names_topic_remedy_and_cost_of_force() {
-        let idle = IdleGroup { name: "g".to_owned(), remaining: 3, idle_for: Observation::Unknown };
+        let idle = IdleGroup { reader: ReaderId::group("g"), remaining: 3, idle_for: Observation::Unknown };
         let unread = ObservedDrain {
             routes_are_read_only: true,
             remaining: 5,

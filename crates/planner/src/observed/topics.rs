@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use queue_list::LayoutState;
 
-use crate::observed::Observation;
+use crate::observed::{Observation, ReaderId};
 
 /// The ordered and placed topics of a cluster. A dry run leaves it empty, which means that there are none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -60,10 +60,10 @@ pub enum NameServerLists {
     },
 }
 
-/// A consumer group, or another reader under the name that it has in a drain.
+/// A reader that is behind on the queues that keys leave.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LateReader {
-    pub name: String,
+    pub reader: ReaderId,
     /// `None` while it has consumers.
     pub offline_for: Option<Duration>,
 }

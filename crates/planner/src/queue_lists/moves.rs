@@ -10,7 +10,7 @@ use queue_list::{Layout, LayoutState, Phase};
 
 use super::topic::{Host, Topic};
 use super::{ChangeKind, Decision, ListChange, ListWrite, ROUTE_TIME, Wait, target};
-use crate::observed::{GroupState, LateReader, NameServerLists, Obstacle};
+use crate::observed::{GroupState, LateReader, NameServerLists, Obstacle, ReaderId};
 
 pub(super) fn decide(topic: &Topic) -> Option<Decision> {
     decide_change(topic).transpose().map(|result| result.map_or_else(Decision::Wait, Decision::Change))
@@ -202,7 +202,7 @@ fn preparation_time(topic: &Topic, current: &Layout, next: &Layout) -> Duration 
 }
 
 /// Returns the readers that a move may leave behind, if all others are nearly current.
-fn check_readers(topic: &Topic) -> Result<BTreeSet<String>, Wait> {
+fn check_readers(topic: &Topic) -> Result<BTreeSet<ReaderId>, Wait> {
     let late = topic.input.observed.late_readers.get(topic.name).ok_or(Wait::UnknownReaders)?;
     let is_ignored = |reader: &LateReader| {
         reader.offline_for.zip(topic.input.ignore_idle_after).is_some_and(|(offline, limit)| offline >= limit)
@@ -212,7 +212,7 @@ fn check_readers(topic: &Topic) -> Result<BTreeSet<String>, Wait> {
     if !awaited.is_empty() {
         return Err(Wait::Readers(awaited));
     }
-    Ok(ignored.into_iter().map(|reader| reader.name).collect())
+    Ok(ignored.into_iter().map(|late| late.reader).collect())
 }
 
 /// Seals the move on every participant, and then publishes the next list on all broker groups.

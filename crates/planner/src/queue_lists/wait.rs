@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::OPEN_TRANSACTIONS;
-use crate::observed::{LateReader, MQTT_SESSIONS, Obstacle, UNREAD_TOPIC_PREFIX};
+use crate::observed::{LateReader, Obstacle, ReaderId};
 
 /// The maximum number of readers in a message.
 const MAX_NAMED_READERS: usize = 3;
@@ -82,20 +81,22 @@ impl fmt::Display for Wait {
     }
 }
 
-fn describe(LateReader { name, offline_for }: &LateReader) -> String {
-    if name == MQTT_SESSIONS {
-        "persistent MQTT sessions have unread messages (connect or delete them)".to_owned()
-    } else if name == OPEN_TRANSACTIONS {
-        "open transactions must be committed or rolled back".to_owned()
-    } else if name.starts_with(UNREAD_TOPIC_PREFIX) {
-        "no consumer group has read its messages (consume them, or set scaleIn.idleGroups to Drop and \
-         scaleIn.ignoreIdleGroupsAfter)"
-            .to_owned()
-    } else if offline_for.is_some() {
-        format!(
-            "consumer group {name} has unread messages and no consumers (start one, or delete the consumer group)"
-        )
-    } else {
-        format!("consumer group {name} must catch up")
+fn describe(LateReader { reader, offline_for }: &LateReader) -> String {
+    match reader {
+        ReaderId::MqttSessions => {
+            "persistent MQTT sessions have unread messages (connect or delete them)".to_owned()
+        }
+        ReaderId::OpenTransactions => "open transactions must be committed or rolled back".to_owned(),
+        ReaderId::FirstOfTopic(_) => {
+            "no consumer group has read its messages (consume them, or set scaleIn.idleGroups to Drop and \
+             scaleIn.ignoreIdleGroupsAfter)"
+                .to_owned()
+        }
+        ReaderId::Group { .. } | ReaderId::MqttShare { .. } if offline_for.is_some() => format!(
+            "consumer group {reader} has unread messages and no consumers (start one, or delete the consumer group)"
+        ),
+        ReaderId::Group { .. } | ReaderId::MqttShare { .. } => {
+            format!("consumer group {reader} must catch up")
+        }
     }
 }

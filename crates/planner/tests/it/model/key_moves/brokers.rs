@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use planner::observed::{
-    GroupState, LateReader, MasterTopics, NameServerLists, Observation, ObservedTopics, TopicCopy,
+    GroupState, LateReader, MasterTopics, NameServerLists, Observation, ObservedTopics, ReaderId, TopicCopy,
 };
 use planner::queue_lists::ListWrite;
 use queue_list::{Layout, LayoutState, QueueList};
@@ -157,7 +157,7 @@ impl Cluster {
         let revisions = served.map(|layout| (TOPIC.to_owned(), layout.revision)).into_iter().collect();
         let is_late = self.consumer_is_offline && !self.is(Mutant::PausesForOfflineConsumers);
         let late = is_late.then(|| LateReader {
-            name: CONSUMER_GROUP.to_owned(),
+            reader: ReaderId::group(CONSUMER_GROUP),
             offline_for: Some(Duration::from_secs(90)),
         });
 
