@@ -10,7 +10,7 @@ pub(crate) mod losses;
 pub(crate) mod mqtt;
 pub(crate) mod remaining;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{CallError, Client, Connections, RequestError, namesrv, replica, survey};
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
@@ -18,6 +18,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use protocol::bodies::connection::ConsumerConnection;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::route::{QueueData, TopicRouteData};
+use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
 use protocol::names::BENCHMARK_TOPIC;
@@ -114,8 +115,9 @@ pub(crate) async fn take_snapshot(
         snapshot.add_reader(topic, group);
     }
     snapshot.offsets = offsets.swap_remove(0);
-    // A consumer that ran only briefly has a start time but no offsets.
     let mut subscriptions = replica::subscriptions(&master).await?.unwrap_or_default();
+    snapshot.losses = subscriptions.iter().map(|(key, it)| (key.clone(), it.losses())).collect();
+    // A consumer that ran only briefly has a start time but no offsets.
     subscriptions.retain(|_, subscription| !subscription.has_only_history());
     for (topic, group) in subscriptions.keys().filter_map(|key| key.split_once('@')) {
         snapshot.add_reader(topic, group);
@@ -138,8 +140,13 @@ pub(crate) async fn take_snapshot(
             && !is_unused_benchmark(&config.topic_name)
             && only.is_none_or(|topics| topics.contains(&config.topic_name))
     });
-    snapshot.topics =
-        try_join_limited(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
+    let counted = Vec::from_iter(counted);
+    let stats =
+        try_join_limited(counted.iter().map(|config| survey::queues(&master, &config.topic_name))).await?;
+    for (config, queues) in counted.iter().zip(&stats) {
+        snapshot.topics.insert(config.topic_name.clone(), topic(config, queues));
+        snapshot.last_stored_ms.insert(config.topic_name.clone(), first_readers::last_stored_ms(queues));
+    }
     Ok(snapshot)
 }
 
@@ -200,15 +207,12 @@ pub async fn route(client: &Client, topic: &str) -> Result<Option<TopicRouteData
     }
 }
 
-async fn topic(master: &Client, config: TopicConfig) -> Result<(String, Topic), RequestError> {
-    let queues = survey::queues(master, &config.topic_name).await?;
-    let bounds = |(id, at): (i32, protocol::bodies::stats::TopicOffset)| {
-        (id, Bounds { min: at.min_offset, max: at.max_offset })
-    };
+fn topic(config: &TopicConfig, queues: &BTreeMap<i32, TopicOffset>) -> Topic {
+    let queues = queues.iter().map(|(id, at)| (*id, Bounds { min: at.min_offset, max: at.max_offset }));
     // The keys of a topic with a fixed queue list have moved before the drain.
     let ordered =
-        is_ordered(&config) && !config.attributes.keys().any(|key| queue_list::is_state_attribute(key));
-    Ok((config.topic_name, Topic { ordered, queues: queues.into_iter().map(bounds).collect() }))
+        is_ordered(config) && !config.attributes.keys().any(|key| queue_list::is_state_attribute(key));
+    Topic { ordered, queues: queues.collect() }
 }
 
 /// Returns whether a topic's settings mark its messages as ordered.

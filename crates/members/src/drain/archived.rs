@@ -9,7 +9,7 @@ use protocol::bodies::archive::ArchiveStatus;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::names::{REPLY_SUFFIX, is_group_topic, is_system_topic};
 
-use super::first_readers::has_unexpired;
+use super::first_readers::{has_unexpired, last_stored_ms};
 use super::{QueryError, open, try_join_limited};
 use crate::Master;
 
@@ -36,7 +36,10 @@ async fn retained_topics(master: &Client) -> Result<Vec<String>, QueryError> {
 
     // The bounds of a queue include its archived messages, also while the storage is unavailable.
     let queues = try_join_limited(long.iter().map(|(name, _)| survey::queues(master, name))).await?;
-    let retained = long.iter().zip(queues).filter(|((_, hours), queues)| has_unexpired(queues, Some(*hours)));
+    let retained = long
+        .iter()
+        .zip(queues)
+        .filter(|((_, hours), queues)| has_unexpired(&last_stored_ms(queues), Some(*hours)));
     Ok(retained.map(|((name, _), _)| (*name).clone()).collect())
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, now_ms, replica, survey};
+use client::{Client, now_ms, replica};
 use protocol::bodies::stats::TopicOffset;
 
+use super::QueryError;
 use super::remaining::Snapshot;
-use super::{QueryError, try_join_limited};
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -21,16 +21,19 @@ pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTre
 
     let settings = replica::settings(master).await?;
     let hours = settings.get("fileReservedTime").and_then(|hours| hours.parse().ok());
-    let queues = try_join_limited(topics.iter().map(|topic| survey::queues(master, topic))).await?;
-
-    let unexpired = topics.into_iter().zip(queues).filter(|(_, queues)| has_unexpired(queues, hours));
-    Ok(unexpired.map(|(topic, _)| topic).collect())
+    topics.retain(|name| snapshot.last_stored_ms.get(name).is_some_and(|times| has_unexpired(times, hours)));
+    Ok(topics)
 }
 
-/// Returns whether a queue has a message that may be within the retention.
-pub(super) fn has_unexpired(queues: &BTreeMap<i32, TopicOffset>, retention_hours: Option<u32>) -> bool {
-    let mut filled = queues.values().filter(|queue| queue.min_offset < queue.max_offset);
-    filled.any(|queue| !is_expired(queue.last_update_timestamp, retention_hours, now_ms()))
+/// Returns the store time of the last message in each queue that has messages.
+pub(super) fn last_stored_ms(queues: &BTreeMap<i32, TopicOffset>) -> Vec<i64> {
+    let filled = queues.values().filter(|queue| queue.min_offset < queue.max_offset);
+    filled.map(|queue| queue.last_update_timestamp).collect()
+}
+
+/// Returns whether one of the messages with these store times may be within the retention.
+pub(super) fn has_unexpired(stored_ms: &[i64], retention_hours: Option<u32>) -> bool {
+    stored_ms.iter().any(|stored_ms| !is_expired(*stored_ms, retention_hours, now_ms()))
 }
 
 /// Returns whether a message is known to be older than the retention. Brokers report an unknown store time as 0.

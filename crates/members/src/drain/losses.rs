@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 use client::{Client, Connections, now_ms, replica};
 use protocol::bodies::subscriptions::{LossCount, Losses, RemovedLosses};
 
+use super::QueryError;
+use super::open_all;
 use super::remaining::Outstanding;
-use super::{QueryError, open, open_all, try_join_limited};
+use super::try_join_limited;
 use crate::DrainTarget;
 
 /// Maximum number of counts per request.
@@ -31,7 +33,7 @@ pub(crate) async fn unmoved(
     }
 
     let broker_name = &draining.master.name;
-    let mut own = own_losses(&open(connections, &draining.master).await?, outstanding).await?;
+    let mut own = own_losses(outstanding);
 
     // An earlier attempt may have chosen another successor than the first.
     let mut successors = open_all(connections, &draining.successors).await?;
@@ -70,14 +72,9 @@ pub(crate) async fn move_all(
     Ok(u32::try_from(losses.len()).unwrap_or(u32::MAX))
 }
 
-async fn own_losses(
-    master: &Client,
-    outstanding: &Outstanding,
-) -> Result<BTreeMap<String, Losses>, QueryError> {
-    let subscriptions = replica::subscriptions(master).await?.unwrap_or_default().into_iter();
-    let mut losses =
-        BTreeMap::from_iter(subscriptions.map(|(key, subscription)| (key, subscription.losses())));
-
+/// Returns the losses of the draining group, with the unread messages that its removal abandons.
+fn own_losses(outstanding: &Outstanding) -> BTreeMap<String, Losses> {
+    let mut losses = outstanding.losses.clone();
     for (key, messages) in &outstanding.idle_lags {
         losses
             .entry(key.clone())
@@ -85,7 +82,7 @@ async fn own_losses(
             .skipped
             .add(LossCount { messages: *messages, last_time_ms: now_ms() });
     }
-    Ok(losses)
+    losses
 }
 
 async fn inherited(successor: &Client, broker_name: &str) -> Result<BTreeMap<String, Losses>, QueryError> {

@@ -29,6 +29,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use planner::observed::ReaderId;
+use protocol::bodies::subscriptions::Losses;
 use protocol::names::{self, HALF_READER};
 use protocol::pop;
 
@@ -46,6 +47,10 @@ pub(crate) struct Snapshot {
     pub(crate) topics: BTreeMap<String, Topic>,
     /// The broker's consumer offsets, by `topic@group` and queue id.
     pub(crate) offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    /// By topic, the store time of the last message in each queue that has messages. It is 0 if it is unknown.
+    pub(crate) last_stored_ms: BTreeMap<String, Vec<i64>>,
+    /// The broker's counts of lost messages, by `topic@group`.
+    pub(crate) losses: BTreeMap<String, Losses>,
     /// The number of unacknowledged messages in lite topics, by `parent@group`.
     pub(crate) unread_lite: BTreeMap<String, u64>,
     /// The topics with messages that a persistent MQTT session has yet to read.
@@ -90,6 +95,8 @@ pub(crate) struct Outstanding {
     pub(crate) idle: BTreeMap<ReaderId, Idle>,
     /// The unread messages of the consumer groups in `idle`, by `topic@group`.
     pub(crate) idle_lags: BTreeMap<String, u64>,
+    /// What consumer groups have already lost, by `topic@group`.
+    pub(crate) losses: BTreeMap<String, Losses>,
     /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
     pub(crate) top_lags: Vec<String>,
@@ -237,7 +244,7 @@ pub(crate) fn kind(topic: &str) -> Kind {
 
 /// Counts the outstanding messages in a snapshot.
 pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
-    let mut outstanding = Outstanding::default();
+    let mut outstanding = Outstanding { losses: snapshot.losses.clone(), ..Outstanding::default() };
     let mut lags: Vec<(u64, String)> = Vec::new();
     for (name, topic) in &snapshot.topics {
         let before = outstanding.remaining;
