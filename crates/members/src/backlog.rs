@@ -67,8 +67,8 @@ pub struct Unread {
 pub struct Scope<'a> {
     /// The topics to count; empty means all.
     pub topics: &'a BTreeSet<String>,
-    /// Names of consumer groups and topics to exclude.
-    pub without: &'a BTreeSet<String>,
+    pub without_topics: &'a BTreeSet<String>,
+    pub without_groups: &'a BTreeSet<String>,
     /// If set, [`Backlog::late_readers`] is filled for `topics`.
     pub max_lag: Option<Duration>,
 }
@@ -214,14 +214,14 @@ async fn skip_acknowledgements(
 }
 
 fn count(mut snapshot: Snapshot, scope: Scope<'_>) -> Backlog {
-    let Scope { topics, without, .. } = scope;
+    let Scope { topics, without_topics, without_groups, .. } = scope;
     snapshot.topics.retain(|name, _| topics.is_empty() || topics.contains(name));
 
     let mut backlog = Backlog::default();
     for (name, topic) in &snapshot.topics {
         for (id, bounds) in topic.queues.iter().filter(|(_, bounds)| bounds.max > bounds.min) {
             // The producers of a selected topic matter even if its consumers do not.
-            if topics.contains(name) || !without.contains(name) {
+            if topics.contains(name) || !without_topics.contains(name) {
                 backlog.ends.insert((name.clone(), *id), bounds.max);
             }
             match kind(name) {
@@ -236,19 +236,16 @@ fn count(mut snapshot: Snapshot, scope: Scope<'_>) -> Backlog {
     let awaited = std::mem::replace(&mut snapshot.without_readers, without_group.clone());
     let is_counted = |unread: &Unread| {
         let is_expired = without_group.contains(&unread.topic) && !awaited.contains(&unread.topic);
-        // A selected topic often shares its name with one of its consumer groups, and the others still need their order.
-        let names_a_group = topics.contains(&unread.topic) && snapshot.groups.contains(&unread.topic);
-        let is_excluded = match &unread.group {
-            Some(group) => without.contains(group) || (without.contains(&unread.topic) && !names_a_group),
-            None => without.contains(&unread.topic),
-        };
+        // For a topic that no group reads, its name is the only way to leave its messages behind, whatever else has it.
+        let reader = unread.group.as_ref().unwrap_or(&unread.topic);
+        let is_excluded = without_topics.contains(&unread.topic) || without_groups.contains(reader);
         !is_expired && !is_excluded
     };
     (backlog.unread, backlog.left_behind) = list_unread(&snapshot).into_iter().partition(is_counted);
 
     snapshot.without_readers = awaited;
-    snapshot.topics.retain(|name, _| !without.contains(name));
-    snapshot.groups.retain(|group| !without.contains(group));
+    snapshot.topics.retain(|name, _| !without_topics.contains(name));
+    snapshot.groups.retain(|group| !without_groups.contains(group));
     let counts = outstanding(&snapshot);
     let messages =
         counts.idle.values().map(|idle| idle.remaining).fold(counts.remaining, u64::saturating_add);
@@ -293,7 +290,12 @@ mod tests {
         for (topics, without, expected) in cases {
             let counted = count(
                 snapshot.clone(),
-                Scope { topics: &set(topics), without: &set(without), max_lag: None },
+                Scope {
+                    topics: &set(topics),
+                    without_topics: &set(without),
+                    without_groups: &set(without),
+                    max_lag: None,
+                },
             );
             assert_eq!(
                 (counted.messages, counted.ends.len(), counted.dead_letters),
@@ -313,7 +315,15 @@ mod tests {
         snapshot.add_reader("orders", "billing");
         snapshot.add_reader("orders", "orders");
 
-        let counted = count(snapshot, Scope { topics: &orders, without: &orders, max_lag: None });
+        let counted = count(
+            snapshot,
+            Scope {
+                topics: &orders,
+                without_topics: &BTreeSet::new(),
+                without_groups: &orders,
+                max_lag: None,
+            },
+        );
 
         let readers = Vec::from_iter(counted.unread.iter().map(|unread| unread.group.as_deref()));
         assert_eq!(readers, [Some("billing")]);
@@ -337,7 +347,15 @@ mod tests {
             [("", 13, vec![2]), ("retired", 9, vec![2, 4]), ("new rmq_sys_wheel_timer", 4, vec![2, 1, 8])];
         for (without, messages, left_behind) in cases {
             let without = &without.split_whitespace().map(str::to_owned).collect();
-            let counted = count(snapshot.clone(), Scope { topics: &BTreeSet::new(), without, max_lag: None });
+            let counted = count(
+                snapshot.clone(),
+                Scope {
+                    topics: &BTreeSet::new(),
+                    without_topics: without,
+                    without_groups: without,
+                    max_lag: None,
+                },
+            );
             assert_eq!(counted.messages, messages, "{without:?}");
             assert_eq!(counted.unread.iter().map(|unread| unread.messages).sum::<u64>(), messages);
             assert_eq!(Vec::from_iter(counted.left_behind.iter().map(|left| left.messages)), left_behind);

@@ -84,14 +84,11 @@ pub fn describe_broadcast(
     let name = &group.name;
     let ends = &group.backlog.as_ref()?.ends;
     let counts = |consumer: &&Consumer| consumer.broadcasts && !options.abandoned.contains(&consumer.group);
-    // In a move, a name that a topic and a consumer group share means only the group.
-    let names_a_group =
-        |name: &String| options.moves_from.is_some() && snapshot.all().any(|at| at.groups.contains_key(name));
-    let is_abandoned = |topic: &String| options.abandoned.contains(topic) && !names_a_group(topic);
+    let abandoned_topics = options.abandoned_topics(snapshot);
 
     snapshot.consumers.iter().chain(&snapshot.departed).filter(counts).find_map(|consumer| {
         let offsets = consumer.offsets(name);
-        let is_read = |topic: &String| selects(topic) && consumer.topics.contains(topic) && !is_abandoned(topic);
+        let is_read = |topic: &String| selects(topic) && consumer.topics.contains(topic) && !abandoned_topics.contains(topic);
         let mut queues = ends.iter().filter(|((topic, _), _)| is_read(topic));
         let ((topic, _), _) = queues.find(|(queue, end)| offsets.as_ref().and_then(|at| at.get(*queue)) < Some(*end))?;
 

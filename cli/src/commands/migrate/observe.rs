@@ -257,8 +257,8 @@ async fn add_backlogs(
 ) -> anyhow::Result<()> {
     let topics = options.moves_from.map(|_| options.ordered.clone()).unwrap_or_default();
     // The proxies' heartbeats are of no use after a few minutes.
-    let mut without = options.abandoned.clone();
-    without.insert(proxies::HEARTBEAT_TOPIC.to_owned());
+    let mut without_topics = options.abandoned_topics(snapshot);
+    without_topics.insert(proxies::HEARTBEAT_TOPIC.to_owned());
 
     for (index, group) in snapshot.old.iter_mut().chain(&mut snapshot.new).enumerate() {
         let side = masters[index].0;
@@ -270,7 +270,13 @@ async fn add_backlogs(
         let max_lag = (options.moves_from == Some(side)).then(|| options.route_time.max(MIN_TOLERATED_LAG));
         let mut others: Vec<Client> = masters.iter().map(|(_, master)| master.clone()).collect();
         let master = others.remove(index);
-        let mut found = backlog(&master, others, Scope { topics: &topics, without: &without, max_lag })
+        let scope = Scope {
+            topics: &topics,
+            without_topics: &without_topics,
+            without_groups: &options.abandoned,
+            max_lag,
+        };
+        let mut found = backlog(&master, others, scope)
             .await
             .with_context(|| format!("count the backlog of {}", group.name))?;
 

@@ -60,6 +60,17 @@ pub struct StageOptions {
     pub route_time: Duration,
 }
 
+impl StageOptions {
+    /// Returns the names in `abandoned` that can mean a topic. In a move, a name that a topic and a consumer group share
+    /// means only the group, because the topic's other readers still need their order.
+    pub fn abandoned_topics(&self, snapshot: &Snapshot) -> BTreeSet<String> {
+        let names_a_group = |name: &String| {
+            self.moves_from.is_some() && snapshot.all().any(|at| at.groups.contains_key(name))
+        };
+        self.abandoned.iter().filter(|name| !names_a_group(name)).cloned().collect()
+    }
+}
+
 /// Observed state of both clusters.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
