@@ -437,8 +437,6 @@ fn host(address: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use protocol::reasons::parse_warnings;
-
     use super::*;
 
     /// Returns findings as JSON has them.
@@ -730,32 +728,40 @@ mod tests {
         }
     }
 
+    fn warnings(all: &[(&str, &str)]) -> Vec<Warning> {
+        let other = |(reason, text): &(&str, &str)| Warning::Other {
+            reason: (*reason).to_owned(),
+            text: (*text).to_owned(),
+        };
+        all.iter().map(other).collect()
+    }
+
     #[test]
     fn advisory_warnings_are_listed_but_are_not_problems() {
-        let status = |attention: &str| {
-            let stats =
-                Warning::to_stats(&parse_warnings(attention)).map(|(key, text)| (key.to_owned(), text));
+        let status = |attention: &[(&str, &str)]| {
+            let stats = Warning::to_stats(&warnings(attention)).map(|(key, text)| (key.to_owned(), text));
             let master = Ok(BrokerReport::read(&stats.into(), None));
             evaluate(vec![broker("a", 0, "h:1", master), broker("a", 1, "h:2", slave(0, None))])
         };
-        assert_eq!(status("DeletedUnread: G lost messages").problems, []);
-        let both = status("DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict");
+        assert_eq!(status(&[("DeletedUnread", "G lost messages")]).problems, []);
+        let both =
+            status(&[("DeadLetters", "consumers of G gave up"), ("TransactionsUndecided", "no verdict")]);
         assert_eq!(texts(&both.attention), ["a: consumers of G gave up", "a: no verdict"]);
-        assert_eq!((both.problems, status("").attention), (Vec::new(), Vec::new()));
+        assert_eq!((both.problems, status(&[]).attention), (Vec::new(), Vec::new()));
     }
 
     #[test]
     fn a_fault_that_any_broker_reports_is_a_problem_and_a_repair_is_not() {
-        let status = |attention: &str| {
+        let status = |attention: &[(&str, &str)]| {
             let slave = slave(0, Some("h:5"))
-                .map(|response| BrokerReport { attention: parse_warnings(attention), ..response });
+                .map(|response| BrokerReport { attention: warnings(attention), ..response });
             evaluate(vec![
                 broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
                 broker("a", 1, "h:2", slave),
             ])
         };
         for reason in ["LogDamaged", "PossibleLoss", "TableNearLimit", "OfANewerBroker"] {
-            let status = status(&format!("LogRepaired: 4 KiB; from h:1; {reason}: this; do that"));
+            let status = status(&[("LogRepaired", "4 KiB; from h:1"), (reason, "this; do that")]);
             assert_eq!(texts(&status.problems), [format!("slave 1 of a reports {reason}: this; do that")]);
             assert_eq!(texts(&status.attention), ["a: 4 KiB; from h:1"]);
         }

@@ -5261,6 +5261,24 @@ spec:
                                   recorded.
                                 maxLength: 1024
                                 type: string
+                              warnings:
+                                description: The warnings that the replica reports, at most 16.
+                                items:
+                                  description: A warning of a replica.
+                                  properties:
+                                    message:
+                                      default: ""
+                                      description: A human-readable explanation.
+                                      maxLength: 1024
+                                      type: string
+                                    reason:
+                                      default: ""
+                                      description: The reason, in one CamelCase word.
+                                      maxLength: 1024
+                                      type: string
+                                  type: object
+                                maxItems: 16
+                                type: array
                             required:
                             - ordinal
                             type: object
@@ -5756,6 +5774,10 @@ spec:
                     description: The condition that the rollout is waiting for.
                     maxLength: 1024
                     type: string
+                  waitingReason:
+                    description: "The reason of `waitingFor`: `RollingOut`, `NotItsTurn`, `WindowClosed` or `AwaitingApproval`."
+                    maxLength: 1024
+                    type: string
                 type: object
               storage:
                 default:
@@ -5766,6 +5788,15 @@ spec:
                   lost:
                     default: []
                     description: Volumes that are lost.
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  mayBeLost:
+                    description: >-
+                      Up to 64 volumes of unschedulable pods whose node the operator cannot check.
+                      Absent if no pod is unschedulable.
                     items:
                       maxLength: 1024
                       type: string

@@ -6,17 +6,17 @@ use std::fmt::Write;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
-use manifest::cluster::status::{Condition, KeyMove};
+use manifest::cluster::status::{Condition, KeyMove, MemberStatus};
 use manifest::{Problems, Validated};
-use protocol::reasons::parse_warnings;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::decisions::restarts::OTHERS_FIRST;
+use crate::explain::objects::Cause;
 use crate::labels::{FINALIZER, OPERATOR};
 use crate::observed::ObservedCluster;
 use crate::queue_lists::MOVING_KEYS;
-use crate::status::stalled::VOLUME_NODE_UNKNOWN;
+use crate::status::stalled::STUCK;
+use crate::step::NOT_ITS_TURN;
 use crate::{Timestamp, faults, reasons};
 
 mod objects;
@@ -81,21 +81,13 @@ pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
     let deletion_waits = cluster.deleting && !is_current;
     // The previous state of a cluster that is being deleted is irrelevant.
     if !deletion_waits {
-        let causes = objects::findings(input);
+        let causes = objects::causes(input);
         let conditions = condition_findings(cluster, &causes);
-        findings.extend(causes);
+        let faults = fault_findings(cluster, &conditions);
+        findings.extend(causes.into_iter().map(Cause::into_finding));
         findings.extend(blocking_rollouts(cluster, input.others));
-        // A condition shows only one fault. Add the other faults without repeating that one.
-        let others = fault_findings(cluster).into_iter().filter(|fault| {
-            !conditions.iter().any(|reported| {
-                reported.reason == fault.reason
-                    && reported.message.contains(&fault.message)
-                    && (fault.what == LOSSY_FAILOVER_FIELD || fault.is_about(&reported.message))
-            })
-        });
-        let others = Vec::from_iter(others);
         findings.extend(conditions);
-        findings.extend(others);
+        findings.extend(faults);
 
         // A condition shows only one move.
         for KeyMove { topic, message, .. } in &cluster.status.topics.moves {
@@ -226,7 +218,8 @@ fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
 
 /// Whether a cluster's rolling restart is waiting for the restarts of other clusters.
 pub fn waits_for_others(cluster: &ObservedCluster) -> bool {
-    cluster.status.conditions.iter().any(|condition| condition.message.contains(OTHERS_FIRST))
+    let reason = cluster.status.rollout.as_ref().and_then(|rollout| rollout.waiting_reason.as_deref());
+    reason == Some(NOT_ITS_TURN)
 }
 
 /// Returns a finding for each cluster whose rolling restart this cluster is waiting for.
@@ -262,29 +255,45 @@ fn blocking_rollouts(cluster: &ObservedCluster, others: &[ObservedCluster]) -> V
     others.iter().filter(restarts).map(finding).collect()
 }
 
-const LOSSY_FAILOVER_FIELD: &str = "status.lossyFailover";
+/// Returns findings for the warnings that brokers report and for a failover that may have lost messages. A condition
+/// shows only one of these faults, which is not repeated.
+fn fault_findings(cluster: &ObservedCluster, conditions: &[Finding]) -> Vec<Finding> {
+    let repeating = |fault: &Finding| {
+        let is_same =
+            |shown: &&Finding| shown.reason == fault.reason && shown.message.contains(&fault.message);
+        conditions.iter().find(is_same)
+    };
 
-/// Returns findings for the warnings that brokers report and for a failover that may have lost messages.
-fn fault_findings(cluster: &ObservedCluster) -> Vec<Finding> {
-    let lossy = cluster.status.lossy_failover.iter();
-    let mut findings = Vec::from_iter(lossy.map(|lossy| {
-        finding_for_reason(LOSSY_FAILOVER_FIELD, faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))
-    }));
+    let lossy = cluster.status.lossy_failover.iter().map(|lossy| {
+        finding_for_reason("status.lossyFailover", faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))
+    });
+    let mut findings = Vec::from_iter(lossy.filter(|fault| repeating(fault).is_none()));
 
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
-        // The first part of an unready member's message is the reason why it is not ready.
-        let warnings = parse_warnings(member.message.as_deref().unwrap_or_default());
-        let warnings = warnings.iter().skip(usize::from(!member.ready));
-        for warning in warnings.filter(|warning| !warning.reason().is_empty()) {
-            findings.push(finding_for_reason(
-                &format!("Pod {}", member.pod),
-                warning.reason(),
-                &warning.text(),
-            ));
-        }
+        let is_new =
+            |fault: &Finding| repeating(fault).is_none_or(|shown| !shown.message.contains(&member.pod));
+        findings.extend(warning_findings(member).into_iter().filter(is_new));
+    }
+    findings
+}
+
+fn warning_findings(member: &MemberStatus) -> Vec<Finding> {
+    let what = format!("Pod {}", member.pod);
+
+    // An operator of 0.3.0 has only the message, and that of a ready member consists of its warnings.
+    if let Some(message) = member.message.as_ref().filter(|_| member.ready && member.warnings.is_empty()) {
+        return vec![Finding {
+            what,
+            reason: "BrokerWarning".to_owned(),
+            message: message.clone(),
+            means: String::new(),
+            action: "look up the word before each colon on the troubleshooting page".to_owned(),
+            link: Some(reasons::PAGE.to_owned()),
+        }];
     }
 
-    findings
+    let warnings = member.warnings.iter().filter(|warning| !warning.reason.is_empty());
+    warnings.map(|warning| finding_for_reason(&what, &warning.reason, &warning.message)).collect()
 }
 
 /// Returns how many seconds the Lease is overdue, if that exceeds the grace period.
@@ -297,7 +306,7 @@ fn overdue_s(lease: &Lease, now: Timestamp) -> Option<i64> {
 
 /// Returns findings for unhealthy conditions, causes before effects. `Ready` is included only if no other condition has
 /// the same information. Conditions that `causes` already explain are omitted.
-fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Finding> {
+fn condition_findings(cluster: &ObservedCluster, causes: &[Cause]) -> Vec<Finding> {
     let is_problem = |condition: &&Condition| {
         let Condition { kind, status, reason, .. } = condition;
         match (kind.as_str(), status.as_str(), reason.as_str()) {
@@ -337,13 +346,19 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
     }
     found.dedup_by(|later, earlier| later.reason == earlier.reason && later.message == earlier.message);
 
+    // An operator of 0.3.0 does not list such volumes, so only an empty list rules them out.
+    let may_lose_volume = cluster.status.storage.may_be_lost.as_ref().is_none_or(|claims| !claims.is_empty());
+
     // Omit a generic "not ready" condition if an object's finding gives the cause.
     let is_redundant = |condition: &&Condition| {
         let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume", "NodeLost"];
         let only_members = only_members.contains(&condition.reason.as_str());
-        only_members
-            && !condition.message.contains(VOLUME_NODE_UNKNOWN)
-            && causes.iter().any(|cause| cause.is_about(&condition.message))
+        let explains = |cause: &Cause| {
+            // `Stuck` then also says what the operator needs to check the volume.
+            let has_more = condition.kind == STUCK && cause.reason == "Unschedulable" && may_lose_volume;
+            cause.is_named_in(&condition.message) && !has_more
+        };
+        only_members && causes.iter().any(explains)
     };
 
     let finding = |condition: &Condition| {
@@ -351,19 +366,6 @@ fn condition_findings(cluster: &ObservedCluster, causes: &[Finding]) -> Vec<Find
         finding_for_reason(&what, &condition.reason, &condition.message)
     };
     found.into_iter().filter(|condition| !is_redundant(condition)).map(finding).collect()
-}
-
-impl Finding {
-    /// Whether `text` mentions one of the finding's objects, the pod of one of its PVCs, or a pod on its node.
-    fn is_about(&self, text: &str) -> bool {
-        let objects = if self.what.starts_with("Node ") {
-            self.message.rsplit(':').next()
-        } else {
-            Some(self.what.as_str())
-        };
-        let names = objects.unwrap_or_default().split([' ', ',']).skip(1).filter(|name| !name.is_empty());
-        names.map(|name| name.trim_start_matches("data-")).any(|name| text.contains(name))
-    }
 }
 
 fn is_duplicate(ready: &Condition, other: &Condition) -> bool {
@@ -599,18 +601,18 @@ Available=False GroupWithoutMaster
 
     #[test]
     fn cluster_that_blocks_a_restart_is_named() {
-        let rollout = |name: &str, message: &str| {
+        let rollout = |name: &str, reason: &str, message: &str| {
             let mut other = cluster(2, &[("Progressing", "True", "RollingOut", message)]);
             (other.name, other.namespace) = (name.to_owned(), "habits".to_owned());
-            let rollout = json!({ "id": "x", "reason": "", "done": 0, "total": 5 });
+            let rollout = json!({ "id": "x", "reason": "", "done": 0, "total": 5, "waitingReason": reason });
             other.status.rollout = serde_json::from_value(rollout).unwrap();
             other
         };
         let waits = "0 of 5 pods are up to date; other clusters restart first: habits/a";
-        let shop = rollout("shop", waits);
+        let shop = rollout("shop", "NotItsTurn", waits);
         let others = [
-            rollout("a", "1 of 3 pods are up to date; a-broker-0-1 is not ready"),
-            rollout("b", waits),
+            rollout("a", "RollingOut", "1 of 3 pods are up to date; a-broker-0-1 is not ready"),
+            rollout("b", "NotItsTurn", waits),
             cluster(2, &GOOD),
             shop.clone(),
         ];
@@ -618,6 +620,13 @@ Available=False GroupWithoutMaster
         let expected = [("RocketMQCluster habits/a", "RestartsFirst"), ("Progressing=True", "RollingOut")];
         assert_eq!(reasons(&explanation), expected);
         assert!(explanation.findings[0].message.ends_with("a-broker-0-1 is not ready"));
+
+        // The status of an operator of 0.3.0 names the other cluster only in its message.
+        let mut old = shop.clone();
+        old.status.rollout.as_mut().unwrap().waiting_reason = None;
+        let explanation = explain(&ExplainInput { others: &others, ..input(&old) }, now());
+        assert_eq!(reasons(&explanation), [("Progressing=True", "RollingOut")]);
+        assert_eq!(explanation.findings[0].message, waits);
     }
 
     #[test]
@@ -637,15 +646,54 @@ Available=False GroupWithoutMaster
         assert_eq!(explained(&new, None).headline, "it has no status yet");
     }
 
+    const WARNINGS: &str = "DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict";
+
+    fn with_warnings(warnings: Value) -> ObservedCluster {
+        let members = json!([
+            { "ordinal": 0, "pod": "mq-broker-0-0", "ready": true, "message": WARNINGS, "warnings": warnings },
+            { "ordinal": 1, "pod": "mq-broker-0-1", "ready": false, "message": "Error: it ended" },
+        ]);
+        let group = json!({ "index": 0, "name": "mq-broker-0", "state": "Active", "members": members });
+
+        let mut cluster = cluster(2, &GOOD);
+        cluster.status.brokers.group_statuses = vec![serde_json::from_value(group).unwrap()];
+        cluster
+    }
+
+    #[test]
+    fn warnings_from_an_older_operator_are_shown_as_one_text() {
+        let explanation = explained(&with_warnings(json!([])), None);
+        assert_eq!(reasons(&explanation), [("Pod mq-broker-0-0", "BrokerWarning")]);
+        assert_eq!(explanation.findings[0].message, WARNINGS);
+    }
+
+    #[test]
+    fn stuck_condition_of_an_unschedulable_pod_is_shown_unless_its_volume_is_known_to_exist() {
+        let scheduled = json!({ "type": "PodScheduled", "status": "False", "reason": "Unschedulable" });
+        let pod = json!({ "metadata": { "name": "mq-broker-0-1" }, "status": { "conditions": [scheduled] } });
+        let pods = [serde_json::from_value(pod).unwrap()];
+        let doubtful = vec!["data-mq-broker-0-1".to_owned()];
+
+        let cases = [
+            (Some(Vec::new()), 1, "make room"),
+            (Some(doubtful), 2, "check whether"),
+            (None, 2, "make room"),
+        ];
+        for (may_be_lost, count, action) in cases {
+            let mut cluster = cluster(2, &[("Stuck", "True", "PodDoesNotRun", "mq-broker-0-1 does not run")]);
+            cluster.status.storage.may_be_lost = may_be_lost;
+            let findings = explain(&ExplainInput { pods: &pods, ..input(&cluster) }, now()).findings;
+            assert_eq!(findings.len(), count, "{findings:?}");
+            assert!(findings[0].action.starts_with(action), "{findings:?}");
+        }
+    }
+
     #[test]
     fn broker_warnings_are_reported_for_a_ready_cluster() {
-        let mut cluster = cluster(2, &GOOD);
-        let member = |pod: &str, ready: bool, message: &str| json!({ "ordinal": 0, "pod": pod, "ready": ready, "message": message });
-        let found = "DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict";
-        let members =
-            [member("mq-broker-0-0", true, found), member("mq-broker-0-1", false, "Error: it ended")];
-        let group = json!({ "index": 0, "name": "mq-broker-0", "state": "Active", "members": members });
-        cluster.status.brokers.group_statuses = vec![serde_json::from_value(group).unwrap()];
+        let cluster = with_warnings(json!([
+            { "reason": "DeadLetters", "message": "consumers of G gave up" },
+            { "reason": "TransactionsUndecided", "message": "no verdict" },
+        ]));
         let explanation = explained(&cluster, None);
         let expected = ["DeadLetters", "TransactionsUndecided"].map(|reason| ("Pod mq-broker-0-0", reason));
         assert_eq!((explanation.ready, reasons(&explanation)), (true, expected.to_vec()));

@@ -1,11 +1,15 @@
 //! Builds the cluster's status from the observed state and the plan. Conditions are in `status/conditions.rs`.
 
+use std::collections::BTreeSet;
+
 use manifest::BrokerRole;
 use manifest::cluster::status::{
-    ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus,
-    NameServersStatus, OperatorStatus, RolloutStatus, StorageStatus, TopicsStatus,
+    ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MAX_DOUBTFUL_VOLUMES,
+    MAX_WARNINGS, MemberStatus, MemberWarning, NameServersStatus, OperatorStatus, RolloutStatus,
+    StorageStatus, TopicsStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
+use protocol::reasons::Warning;
 
 use crate::decisions::key_moves;
 use crate::decisions::outcome::Outcome;
@@ -13,7 +17,7 @@ use crate::decisions::scale_in::Progress;
 use crate::decisions::writable::is_writable;
 use crate::desired::Desired;
 use crate::labels::{Part, ROLE};
-use crate::observed::{ObservedBroker, StoreState};
+use crate::observed::{ObservedBroker, ObservedPod, StoreState};
 use crate::reasons::{MAX_MESSAGE_CHARS, ROLLOUT_WAITS};
 use crate::records::groups::Record;
 use crate::resources::endpoints::endpoints;
@@ -21,6 +25,7 @@ use crate::running::deployments;
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::running::relays::ObservedRelays;
 use crate::running::stored_config::expected_store;
+use crate::running::volumes::VolumeNode;
 use crate::status::conditions::{View, conditions, security};
 use crate::step::Action;
 
@@ -115,7 +120,11 @@ pub(crate) fn status(
         console: deployments::status(desired, Stateless::Console),
         relay: ObservedRelays::of(desired).map(|relays| relays.status()),
         rollout: rollout(outcome),
-        storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(desired, observed_members) },
+        storage: StorageStatus {
+            resizing: outcome.resizing.clone(),
+            lost: lost(desired, observed_members),
+            may_be_lost: may_be_lost(desired),
+        },
         certificates: security::certificates(desired),
         last_failover: failover::last_failover(desired, outcome),
         lossy_failover,
@@ -288,9 +297,9 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         Some(why_not_ready(response, failure_reason))
     };
 
-    let warnings =
-        response.into_iter().flat_map(|response| response.warnings.iter().map(ToString::to_string));
-    let message = Vec::from_iter(not_ready.into_iter().chain(warnings)).join("; ");
+    let warnings = response.map_or(&[][..], |response| &response.warnings);
+    let message =
+        Vec::from_iter(not_ready.into_iter().chain(warnings.iter().map(Warning::to_string))).join("; ");
     MemberStatus {
         ordinal: to_i32(ordinal),
         broker_id: response.map(|response| response.broker_id),
@@ -303,8 +312,14 @@ fn member(desired: &Desired, observed: &ObservedGroup, group: u32, ordinal: u32)
         config_hash: response.map(|response| response.config_hash.clone()),
         ready,
         message: (!message.is_empty()).then(|| message.chars().take(MAX_MESSAGE_CHARS).collect()),
+        warnings: warnings.iter().take(MAX_WARNINGS).map(member_warning).collect(),
         pod,
     }
+}
+
+fn member_warning(warning: &Warning) -> MemberWarning {
+    let shortened = |text: &str| text.chars().take(MAX_MESSAGE_CHARS).collect();
+    MemberWarning { reason: shortened(warning.reason()), message: shortened(&warning.text()) }
 }
 
 fn role(response: &ObservedBroker) -> &'static str {
@@ -331,17 +346,16 @@ fn magnitude(bytes: u64) -> i64 {
 
 fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
     let rollout = &outcome.rollout;
+    let waiting = outcome.waiting.iter().find(|waiting| ROLLOUT_WAITS.contains(&waiting.reason));
+
     (rollout.outdated > 0).then(|| RolloutStatus {
         id: rollout.id.clone(),
         reason: rollout.reason.clone(),
         done: to_i32(rollout.total - rollout.outdated),
         total: to_i32(rollout.total),
         current: rollout.current.clone(),
-        waiting_for: outcome
-            .waiting
-            .iter()
-            .find(|waiting| ROLLOUT_WAITS.contains(&waiting.reason))
-            .map(|waiting| waiting.message.clone()),
+        waiting_for: waiting.map(|waiting| waiting.message.clone()),
+        waiting_reason: waiting.map(|waiting| waiting.reason.to_owned()),
     })
 }
 
@@ -359,6 +373,15 @@ fn lost(desired: &Desired, observed_members: &ObservedMembers) -> Vec<String> {
     lost.sort();
     lost.dedup();
     lost
+}
+
+fn may_be_lost(desired: &Desired) -> Option<Vec<String>> {
+    let observed = desired.observed;
+    let doubtful = observed.claims.iter().filter(|claim| desired.volume_node(claim) == VolumeNode::Unknown);
+    let names = BTreeSet::from_iter(doubtful.map(|claim| claim.name.clone()));
+
+    let has_unschedulable = observed.pods.iter().any(ObservedPod::is_unschedulable);
+    has_unschedulable.then(|| names.into_iter().take(MAX_DOUBTFUL_VOLUMES).collect())
 }
 
 /// Converts an unsigned number to the integer type of the status, saturating at its maximum.

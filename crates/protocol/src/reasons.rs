@@ -2,10 +2,8 @@
 //!
 //! Each is sent as a typed value next to its English text. Readers use the value, and accept one that they do not know.
 
-mod joined;
 mod rejection;
 mod warning;
 
-pub use joined::parse_warnings;
 pub use rejection::Rejection;
 pub use warning::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};

@@ -16,6 +16,10 @@ pub use topics::{KeyMove, MAX_LISTED_TOPICS, TopicGroups, TopicsStatus};
 
 /// The maximum length of `admissionChanges`.
 pub const MAX_ADMISSION_CHANGES: usize = 256;
+/// The maximum length of a member's `warnings`.
+pub const MAX_WARNINGS: usize = 16;
+/// The maximum length of `storage.mayBeLost`.
+pub const MAX_DOUBTFUL_VOLUMES: usize = 64;
 /// The maximum length of `relay.nodesWithoutRelay`.
 pub const MAX_NODES_WITHOUT_RELAY: usize = 16;
 
@@ -382,6 +386,20 @@ pub struct MemberStatus {
     /// The reason why the replica is not ready, or a warning for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    /// The warnings that the replica reports, at most 16.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_WARNINGS))]
+    pub warnings: Vec<MemberWarning>,
+}
+
+/// A warning of a replica.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MemberWarning {
+    /// The reason, in one CamelCase word.
+    pub reason: String,
+    /// A human-readable explanation.
+    pub message: String,
 }
 
 /// A rolling restart in progress.
@@ -402,6 +420,9 @@ pub struct RolloutStatus {
     /// The condition that the rollout is waiting for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting_for: Option<String>,
+    /// The reason of `waitingFor`: `RollingOut`, `NotItsTurn`, `WindowClosed` or `AwaitingApproval`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting_reason: Option<String>,
 }
 
 /// Volumes that are being resized or are lost.
@@ -412,6 +433,10 @@ pub struct StorageStatus {
     pub resizing: Vec<String>,
     /// Volumes that are lost.
     pub lost: Vec<String>,
+    /// Up to 64 volumes of unschedulable pods whose node the operator cannot check. Absent if no pod is unschedulable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = MAX_DOUBTFUL_VOLUMES))]
+    pub may_be_lost: Option<Vec<String>>,
 }
 
 /// A certificate.

@@ -31,9 +31,6 @@ const ENDPOINT_PROPAGATION_DELAY: Duration = Duration::from_secs(5);
 /// How long a file system may take to grow online before its pod is restarted. Most drivers need no restart.
 const ONLINE_RESIZE_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Message prefix for a cluster that waits for the restarts of other clusters. Their names follow it.
-pub(crate) const OTHERS_FIRST: &str = "other clusters restart first";
-
 /// Returns the rolling restart input of each running group.
 pub(crate) fn rollout_views(
     desired: &Desired,
@@ -116,8 +113,9 @@ pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
 
 fn others_restart(desired: &Desired) -> Option<Waiting> {
     let others = &desired.observed.operator.blocking_clusters;
-    (!others.is_empty())
-        .then(|| Waiting::pending(NOT_ITS_TURN, format!("{OTHERS_FIRST}: {}", others.join(", "))))
+    (!others.is_empty()).then(|| {
+        Waiting::pending(NOT_ITS_TURN, format!("other clusters restart first: {}", others.join(", ")))
+    })
 }
 
 fn window_is_closed(desired: &Desired) -> Option<Waiting> {

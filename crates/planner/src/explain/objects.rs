@@ -9,33 +9,64 @@ use serde_json::Value;
 use super::{ExplainInput, Finding};
 use crate::labels::{COMPONENT, Part};
 use crate::names::DATA;
-use crate::status::stalled::{STUCK, VOLUME_NODE_UNKNOWN};
 
-/// Returns a finding for each unhealthy object: root causes first, then objects that are only waiting. Objects with the
-/// same cause share a finding.
-pub fn findings(input: &ExplainInput) -> Vec<Finding> {
-    let claims: Vec<Finding> = input.claims.iter().filter_map(|claim| pvc_finding(claim, input)).collect();
-    let sets = input.sets.iter().filter_map(|set| stateful_set_finding(set, input.events));
+/// Why some objects of one kind are unhealthy.
+pub(super) struct Cause {
+    kind: &'static str,
+    names: Vec<String>,
+    /// The pods or StatefulSets under whose names conditions report the effects.
+    affected: Vec<String>,
+    pub(super) reason: String,
+    message: String,
+    action: String,
+}
+
+impl Cause {
+    /// Whether `text` names an object that the cause affects.
+    pub(super) fn is_named_in(&self, text: &str) -> bool {
+        self.affected.iter().any(|name| text.contains(name))
+    }
+
+    pub(super) fn into_finding(self) -> Finding {
+        let Cause { kind, names, reason, message, action, .. } = self;
+        Finding {
+            what: format!("{kind} {}", names.join(", ")),
+            reason,
+            message,
+            means: String::new(),
+            action,
+            link: None,
+        }
+    }
+}
+
+/// Returns the causes of unhealthy objects: root causes first, then objects that are only waiting.
+pub(super) fn causes(input: &ExplainInput) -> Vec<Cause> {
+    let claims: Vec<Cause> = input.claims.iter().filter_map(|claim| pvc_cause(claim, input)).collect();
+    let sets = input.sets.iter().filter_map(|set| stateful_set_cause(set, input.events));
     let lost: BTreeSet<&str> = input.pods.iter().filter(|pod| is_cut_off(pod)).filter_map(node_of).collect();
     let pods = input.pods.iter().filter(|pod| node_of(pod).is_none_or(|node| !lost.contains(node)));
     // The scheduler's message blames the nodes that are left.
     let pods = pods.filter(|pod| !waits_for_lost_volume(pod, input));
-    let pods = pods.filter_map(|pod| pod_finding(pod, input));
+    let pods = pods.filter_map(|pod| pod_cause(pod, input));
 
     // A pod that waits for an unbound PVC adds nothing to the PVC's finding.
-    let is_redundant = |pod: &Finding| !claims.is_empty() && pod.message.contains("unbound immediate");
-    let others: Vec<Finding> = sets.chain(pods).filter(|finding| !is_redundant(finding)).collect();
+    let is_redundant = |pod: &Cause| !claims.is_empty() && pod.message.contains("unbound immediate");
+    let others: Vec<Cause> = sets.chain(pods).filter(|cause| !is_redundant(cause)).collect();
 
-    let mut findings: Vec<Finding> = Vec::new();
-    for finding in claims.into_iter().chain(others) {
-        match findings.iter_mut().find(|known| has_same_cause(known, &finding)) {
-            Some(known) => known.what = format!("{}, {}", known.what, name(&finding)),
-            None => findings.push(finding),
+    let mut causes: Vec<Cause> = Vec::new();
+    for cause in claims.into_iter().chain(others) {
+        match causes.iter_mut().find(|known| has_same_cause(known, &cause)) {
+            Some(known) => {
+                known.names.extend(cause.names);
+                known.affected.extend(cause.affected);
+            }
+            None => causes.push(cause),
         }
     }
 
-    findings.sort_by_key(|finding| WAITING.contains(&finding.reason.as_str()));
-    lost.into_iter().map(|node| node_finding(node, input)).chain(findings).collect()
+    causes.sort_by_key(|cause| WAITING.contains(&cause.reason.as_str()));
+    lost.into_iter().map(|node| node_cause(node, input)).chain(causes).collect()
 }
 
 /// Whether a pod has no node, and the operator reports its volume as lost.
@@ -63,7 +94,7 @@ fn is_cut_off(pod: &Pod) -> bool {
     has("Ready", "False") && has("ContainersReady", "True") && !has_gates
 }
 
-fn node_finding(node: &str, input: &ExplainInput) -> Finding {
+fn node_cause(node: &str, input: &ExplainInput) -> Cause {
     let pods = input.pods.iter().filter(|pod| node_of(pod) == Some(node));
     let pods: Vec<&str> = pods.filter_map(|pod| pod.metadata.name.as_deref()).collect();
     let plural = if pods.len() == 1 { "" } else { "s" };
@@ -74,27 +105,23 @@ fn node_finding(node: &str, input: &ExplainInput) -> Finding {
          kubectl delete node {node}: pods whose volumes can move then start elsewhere. For pods on local volumes, see \
          docs/operate/maintenance.md#lost-node"
     );
-    object_finding("Node", node, "NodeNotReady", message, action)
+    let affected = pods.into_iter().map(str::to_owned).collect();
+    Cause { affected, ..object_cause("Node", node, "NodeNotReady", message, action) }
 }
 
 /// Reasons that result from another problem or resolve on their own.
 const WAITING: [&str; 5] = ["MissingPods", "NotReady", "Terminating", "ContainerCreating", "PodInitializing"];
 
-fn name(finding: &Finding) -> &str {
-    finding.what.split_once(' ').map_or("", |(_, name)| name)
+fn object_cause(kind: &'static str, name: &str, reason: &str, message: String, action: String) -> Cause {
+    let names = vec![name.to_owned()];
+    Cause { kind, affected: names.clone(), names, reason: reason.to_owned(), message, action }
 }
 
-fn object_finding(kind: &str, name: &str, reason: &str, message: String, action: String) -> Finding {
-    let what = format!("{kind} {name}");
-    Finding { what, reason: reason.to_owned(), message, means: String::new(), action, link: None }
-}
-
-/// Whether two findings differ only by the names of their objects, which end in numbers.
-fn has_same_cause(one: &Finding, other: &Finding) -> bool {
-    let kind = |finding: &Finding| finding.what.split(' ').next().map(str::to_owned);
+/// Whether two causes differ only by the names of their objects, which end in numbers.
+fn has_same_cause(one: &Cause, other: &Cause) -> bool {
     let without_digits =
         |text: &str| text.chars().filter(|letter| !letter.is_ascii_digit()).collect::<String>();
-    kind(one) == kind(other)
+    one.kind == other.kind
         && one.reason == other.reason
         && without_digits(&one.message) == without_digits(&other.message)
         && without_digits(&one.action) == without_digits(&other.action)
@@ -133,7 +160,7 @@ const CHECK_VOLUME_NODE: &str = "check whether its volume is tied to a node that
 /// Remedy for a pod that is not ready for any other reason.
 const NOT_READY: &str = "if it does not become ready by itself, its log says more: kubectl logs POD";
 
-fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
+fn pod_cause(pod: &Pod, input: &ExplainInput) -> Option<Cause> {
     let name = pod.metadata.name.as_deref()?;
     let status = pod.status.as_ref();
     let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
@@ -156,7 +183,7 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     };
 
     let action = match POD_ACTIONS.iter().find(|(known, _)| *known == reason) {
-        Some(_) if reason == "Unschedulable" && is_volume_node_unknown(input) => CHECK_VOLUME_NODE,
+        Some(_) if reason == "Unschedulable" && may_have_lost_volume(pod, input) => CHECK_VOLUME_NODE,
         Some(_) if reason == "Unschedulable" && message.contains("were unschedulable") => CORDONED,
         Some((_, action)) => action,
         None if reason == "Terminating" => {
@@ -165,7 +192,7 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
         None => NOT_READY,
     };
     let message = with_warning(&message, warning(input.events, "Pod", name));
-    Some(object_finding(
+    Some(object_cause(
         "Pod",
         name,
         &reason,
@@ -174,8 +201,8 @@ fn pod_finding(pod: &Pod, input: &ExplainInput) -> Option<Finding> {
     ))
 }
 
-fn is_volume_node_unknown(input: &ExplainInput) -> bool {
-    input.cluster.condition(STUCK).is_some_and(|stuck| stuck.message.contains(VOLUME_NODE_UNKNOWN))
+fn may_have_lost_volume(pod: &Pod, input: &ExplainInput) -> bool {
+    input.cluster.status.storage.may_be_lost.as_ref().is_some_and(|claims| claims.contains(&claim_of(pod)))
 }
 
 fn container_failure(container: &ContainerStatus) -> Option<(String, String)> {
@@ -212,7 +239,7 @@ fn member_message(input: &ExplainInput, pod: &str) -> Option<String> {
 
 /// Explains why a PVC has no volume. A PVC that waits for its first consumer gets no finding, because the cause is with
 /// its pod.
-fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Finding> {
+fn pvc_cause(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Cause> {
     let component = claim.metadata.labels.as_ref().and_then(|labels| labels.get(COMPONENT));
     let of_controller = component.is_some_and(|component| component == Part::Controllers.component());
     let field =
@@ -226,13 +253,13 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
     let kind = "PersistentVolumeClaim";
     let warning = warning(input.events, kind, name);
 
+    let pod = name.trim_start_matches("data-");
     let replace = |restore: &str| {
         if of_controller {
             return "if a majority of the controllers runs, delete the claim and its pod: an empty controller copies from \
                     the others"
                 .to_owned();
         }
-        let pod = name.trim_start_matches("data-");
         format!("{restore}; if that is impossible, discard its data: gantry replace-store NAME {pod} --yes")
     };
     let is_on_deleted_node =
@@ -273,7 +300,8 @@ fn pvc_finding(claim: &PersistentVolumeClaim, input: &ExplainInput) -> Option<Fi
         ),
     };
 
-    Some(object_finding(kind, name, reason, with_warning(&message, warning), action))
+    let cause = object_cause(kind, name, reason, with_warning(&message, warning), action);
+    Some(Cause { affected: vec![pod.to_owned()], ..cause })
 }
 
 fn waits_for_its_pod(class: Option<&StorageClass>, events: &[Event], claim: &str) -> bool {
@@ -310,7 +338,7 @@ const POD_REJECTIONS: [(&str, &str, &str); 4] = [
 ];
 
 /// Explains why a StatefulSet lacks pods, for example because of a quota or an admission policy.
-fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
+fn stateful_set_cause(set: &Value, events: &[Event]) -> Option<Cause> {
     let name = set.pointer("/metadata/name")?.as_str()?;
     let number = |path: &str| set.pointer(path).and_then(Value::as_u64).unwrap_or(0);
     let wanted = number("/spec/replicas");
@@ -334,7 +362,7 @@ fn stateful_set_finding(set: &Value, events: &[Event]) -> Option<Finding> {
     };
 
     let message = rejection.map_or_else(|| missing.clone(), |why| format!("{missing}: {why}"));
-    Some(object_finding("StatefulSet", name, reason, message, action.to_owned()))
+    Some(object_cause("StatefulSet", name, reason, message, action.to_owned()))
 }
 
 /// Returns the last warning about an object.
@@ -393,7 +421,7 @@ mod tests {
             ObservedCluster { status: serde_json::from_value(status).unwrap(), ..ObservedCluster::default() };
         let input = ExplainInput { pods, claims, sets, events, ..super::super::tests::input(&cluster) };
         let short = |finding: Finding| (finding.what, finding.reason, finding.message);
-        findings(&input).into_iter().map(short).collect()
+        causes(&input).into_iter().map(Cause::into_finding).map(short).collect()
     }
 
     #[test]
@@ -497,7 +525,7 @@ mod tests {
             let cluster = ObservedCluster::default();
             let claims = [serde_json::from_value(claim).unwrap()];
             let input = ExplainInput { claims: &claims, classes, ..super::super::tests::input(&cluster) };
-            findings(&input).pop().map(|finding| format!("{}: {}", finding.reason, finding.message))
+            causes(&input).pop().map(|finding| format!("{}: {}", finding.reason, finding.message))
         };
         let known = Some(&classes[..]);
         let cases = [

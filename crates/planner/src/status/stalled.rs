@@ -21,8 +21,6 @@ use crate::time::elapsed;
 
 /// The condition type. Other conditions use it as a reason prefix.
 pub(crate) const STUCK: &str = "Stuck";
-/// Begins the message about a pod whose volume may be lost.
-pub(crate) const VOLUME_NODE_UNKNOWN: &str = "the operator does not know whether the node of the volume";
 /// How long a cause must persist before the cluster is reported as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(60);
 /// Maximum length of a condition reason.
@@ -108,8 +106,8 @@ fn of_member(desired: &Desired, pod: &ObservedPod) -> Option<Cause> {
     if claim.is_some_and(|claim| desired.volume_node(claim) == VolumeNode::Unknown) {
         // First, because the scheduler's message may be longer than a condition's.
         cause.message = format!(
-            "{VOLUME_NODE_UNKNOWN} of {} still exists, and replaces nothing: it needs to read nodes and \
-             PersistentVolumes (rbac.nodes and rbac.storage of its chart); {}",
+            "the operator does not know whether the node of the volume of {} still exists, and replaces nothing: it \
+             needs to read nodes and PersistentVolumes (rbac.nodes and rbac.storage of its chart); {}",
             pod.claim(),
             cause.message
         );

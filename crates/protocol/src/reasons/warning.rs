@@ -46,7 +46,7 @@ pub enum Warning {
     TransactionsUndecided {
         minutes: u64,
     },
-    /// A warning of a later release, or one that was parsed from a text. The reason is empty if the text has none.
+    /// A warning of a later release.
     #[serde(untagged)]
     Other {
         reason: String,
@@ -332,9 +332,9 @@ mod tests {
         let stats = BTreeMap::from(Warning::to_stats(&all()).map(|(key, value)| (key.to_owned(), value)));
         assert_eq!(Warning::from_stats(&stats), all());
 
-        let untyped = |warning: &Warning| other(json!(warning)["reason"].as_str().unwrap(), &warning.text());
-        let parsed = crate::reasons::parse_warnings(&stats["attention"]);
-        assert_eq!(parsed, Vec::from_iter(all().iter().map(untyped)));
+        let text =
+            |warning: &Warning| format!("{}: {}", json!(warning)["reason"].as_str().unwrap(), warning.text());
+        assert_eq!(stats["attention"], Vec::from_iter(all().iter().map(text)).join("; "));
     }
 
     #[test]

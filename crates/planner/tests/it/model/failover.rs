@@ -14,7 +14,7 @@ use planner::observed::{
     ObservedFailover, ObservedNode, OperatorSettings, StoreState,
 };
 use planner::step::{Action, ControllerCommand, Disruption, Plan, Step};
-use protocol::reasons::parse_warnings;
+use protocol::reasons::Warning;
 use serde_json::{Value, json};
 
 mod closed_services;
@@ -360,14 +360,16 @@ fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_on
     ]);
     for (reported, condition, event) in cases {
         let mut scenario = Scenario::settled();
-        scenario.member(2).warnings = parse_warnings(&format!("{reported}: this; {}", "long ".repeat(300)));
+        let warnings = |text: String| vec![Warning::Other { reason: reported.to_owned(), text }];
+        scenario.member(2).warnings = warnings(format!("this; {}", "long ".repeat(300)));
         let plan = scenario.plan();
         let events = plan.waiting.iter().filter(|waiting| waiting.needs_event());
         assert_eq!(Vec::from_iter(events.map(|event| (event.reason, event.blocked))), Vec::from_iter(event));
         assert_eq!(scenario.reason("Degraded"), condition);
         // The API server rejects a status with a longer text.
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);
-        scenario.member(2).warnings = parse_warnings(&format!("{reported}: this; that"));
+        assert_eq!(plan.status.brokers.group_statuses[0].members[2].warnings[0].message.len(), 1_024);
+        scenario.member(2).warnings = warnings("this; that".to_owned());
         let explanation = scenario.explain();
         assert_eq!(explanation.ready, condition == "AsExpected");
         let found = explanation.findings.iter().filter(|finding| finding.reason == reported);
