@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::ClusterStatus;
 use planner::observed::Observed;
-use planner::step::{Plan, Waiting};
+use planner::step::{Plan, WaitReason, Waiting};
 use serde_json::{Value, json};
 
 /// Conditions that always describe the current manifest, even when planning uses the last accepted one.
@@ -90,7 +90,7 @@ fn spec_ignored_event(rejected: &ClusterStatus) -> Waiting {
     let reported = rejected.conditions.iter().find(|reported| reported.kind == "SpecAccepted");
     let why = reported.map_or("", |reported| reported.message.as_str());
     let message = format!("the manifest is not applied, and the running cluster is left unchanged: {why}");
-    Waiting::blocked("SpecIgnored", message)
+    Waiting::blocked(WaitReason::SpecIgnored, message)
 }
 
 fn is_protected(cluster: &Value) -> bool {

@@ -388,7 +388,7 @@ impl Reconciler {
         for waiting in waiting {
             let warning = waiting.blocked;
             let note = &waiting.message;
-            let message = EventMessage { warning, reason: waiting.reason, note, action: "Wait" };
+            let message = EventMessage { warning, reason: waiting.reason.as_str(), note, action: "Wait" };
             self.events.publish(&view.addresses.cluster, &message).await;
         }
     }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use planner::step::Plan;
+use planner::step::{Plan, WaitReason};
 use tokio::time::Instant;
 
 use crate::caches::ClusterKey;
@@ -95,8 +95,9 @@ impl RolloutSlots {
 /// window with all members ready.
 pub fn is_needed(plan: &Plan) -> bool {
     let waits_long = || {
-        let long =
-            plan.waiting.iter().any(|waiting| ["AwaitingApproval", "WindowClosed"].contains(&waiting.reason));
+        let long = plan.waiting.iter().any(|waiting| {
+            [WaitReason::AwaitingApproval, WaitReason::WindowClosed].contains(&waiting.reason)
+        });
         long && all_are_ready(plan)
     };
     plan.status
@@ -135,7 +136,7 @@ mod tests {
 
     #[test]
     fn rollout_waiting_for_approval_or_a_window_needs_no_slot() {
-        let plan = |done: i32, current: Option<&str>, reason: &'static str, ready: bool| {
+        let plan = |done: i32, current: Option<&str>, reason: WaitReason, ready: bool| {
             let waiting = Waiting { reason, message: String::new(), blocked: false, field: None };
             let mut plan = Plan { waiting: vec![waiting], ..Plan::default() };
             let current = current.map(str::to_owned);
@@ -147,12 +148,12 @@ mod tests {
             plan
         };
         let cases = [
-            ("not begun", plan(0, None, "RollingOut", true), false),
-            ("it restarts one", plan(0, Some("g-0"), "RollingOut", true), true),
-            ("the next one waits", plan(2, None, "RollingOut", true), true),
-            ("masters wait for approval", plan(2, None, "AwaitingApproval", true), false),
-            ("the rest waits for a window", plan(2, None, "WindowClosed", true), false),
-            ("one is down", plan(2, None, "AwaitingApproval", false), true),
+            ("not begun", plan(0, None, WaitReason::RollingOut, true), false),
+            ("it restarts one", plan(0, Some("g-0"), WaitReason::RollingOut, true), true),
+            ("the next one waits", plan(2, None, WaitReason::RollingOut, true), true),
+            ("masters wait for approval", plan(2, None, WaitReason::AwaitingApproval, true), false),
+            ("the rest waits for a window", plan(2, None, WaitReason::WindowClosed, true), false),
+            ("one is down", plan(2, None, WaitReason::AwaitingApproval, false), true),
         ];
         for (name, plan, needed) in cases {
             assert_eq!(is_needed(&plan), needed, "{name}");

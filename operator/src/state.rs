@@ -196,6 +196,7 @@ fn dedup_key(waiting: &Waiting) -> String {
 #[cfg(test)]
 mod tests {
     use planner::step::Action;
+    use planner::step::WaitReason;
 
     use super::*;
 
@@ -255,7 +256,7 @@ mod tests {
     #[test]
     fn blocked_step_is_reported_once_even_if_its_numbers_change() {
         let mut state = ClusterState::default();
-        let blocked = |message: &str| Waiting::blocked("TimedOut", message);
+        let blocked = |message: &str| Waiting::blocked(WaitReason::TimedOut, message);
         let first = [blocked("group 1 drains for 10 s")];
         assert_eq!(state.unreported(&first).len(), 1);
         assert_eq!(state.unreported(&[blocked("group 1 drains for 12 s")]).len(), 0);

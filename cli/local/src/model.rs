@@ -14,7 +14,7 @@ use planner::labels::{COMPONENT, GROUP};
 use planner::names::{Names, ordinal_of};
 use planner::object::{Kind, ObjectRef};
 use planner::observed::{Observation, Observed, ObservedPod, ObservedStorageClass, OperatorSettings};
-use planner::step::{Action, Plan, Waiting};
+use planner::step::{Action, Plan, WaitReason, Waiting};
 use planner::{Timestamp, plan};
 use serde_json::{Value, json};
 
@@ -147,7 +147,7 @@ impl ClusterModel {
             let mut wrote = false;
             for step in &plan.steps {
                 let result = self.execute(&step.action, now).unwrap_or_else(|error| {
-                    plan.waiting.push(Waiting::blocked("SecretUnusable", error.to_string()));
+                    plan.waiting.push(Waiting::blocked(WaitReason::SecretUnusable, error.to_string()));
                     StepResult::Conflict
                 });
                 let is_written = match result {

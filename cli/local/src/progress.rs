@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use manifest::cluster::RocketMQCluster;
 use manifest::cluster::status::{ArchiveRole, GroupState};
 use planner::Timestamp;
-use planner::faults::LOG_REPAIRED;
 use planner::queue_lists::ListChange;
-use planner::step::{FAILOVER_EVENT, Plan, Waiting};
+use planner::step::{FAILOVER_EVENT, Plan, WaitReason, Waiting};
 
 use crate::event::Event;
 use crate::model::{Converged, PersistedState};
@@ -19,7 +18,7 @@ const ARCHIVE_PROGRESS_INTERVAL_S: i64 = 5;
 #[derive(Debug, Default)]
 pub(crate) struct ProgressReporter {
     /// Reported waits, by reason and text. Digits are removed from the text, because they change constantly.
-    waiting: BTreeSet<(&'static str, String)>,
+    waiting: BTreeSet<(WaitReason, String)>,
     /// Whether an accepted edit is still being applied.
     edit_in_progress: bool,
     /// The last epoch of each group that elects its master.
@@ -149,10 +148,10 @@ impl ProgressReporter {
         {
             let Waiting { reason, message, blocked, .. } = waiting.clone();
             events.push(Event::Waiting {
-                reason,
+                reason: reason.as_str(),
                 text: message,
                 blocked,
-                is_of_edit: self.is_of_edit(reason),
+                is_of_edit: self.is_of_edit(reason.as_str()),
             });
         }
         self.waiting = waiting.iter().map(key).collect();
@@ -175,15 +174,15 @@ impl ProgressReporter {
 
     /// Faults can also happen during an edit.
     fn is_of_edit(&self, reason: &str) -> bool {
-        self.edit_in_progress && ![FAILOVER_EVENT, LOG_REPAIRED].contains(&reason)
+        self.edit_in_progress && ![FAILOVER_EVENT, WaitReason::LogRepaired.as_str()].contains(&reason)
     }
 }
 
 /// Reports a disk that blocks writes as a wait for an administrator. The planner has no step for it and lists it only
 /// as a condition.
 fn full_disk(plan: &Plan) -> Option<Waiting> {
-    const REASON: &str = "StoragePressure";
-    let full = plan.status.conditions.iter().find(|condition| condition.reason == REASON)?;
+    const REASON: WaitReason = WaitReason::StoragePressure;
+    let full = plan.status.conditions.iter().find(|condition| condition.reason == REASON.as_str())?;
     Some(Waiting::blocked(REASON, full.message.clone()))
 }
 
@@ -193,7 +192,7 @@ fn ignored_restore(plan: &Plan) -> Option<String> {
     ignored.message.find("spec.restore").map(|start| ignored.message[start..].to_owned())
 }
 
-fn key(waiting: &Waiting) -> (&'static str, String) {
+fn key(waiting: &Waiting) -> (WaitReason, String) {
     (waiting.reason, without_digits(&waiting.message))
 }
 
@@ -208,9 +207,9 @@ mod tests {
 
     use super::*;
 
-    fn converged(waiting: &[(&'static str, &str, bool)], ready: bool) -> Converged {
+    fn converged(waiting: &[(WaitReason, &str, bool)], ready: bool) -> Converged {
         let waiting = waiting.iter().map(|(reason, message, blocked)| Waiting {
-            reason,
+            reason: *reason,
             message: (*message).to_owned(),
             blocked: *blocked,
             field: None,
@@ -257,8 +256,8 @@ mod tests {
     fn wait_is_reported_once_per_occurrence_regardless_of_its_numbers() {
         let mut progress = ProgressReporter::default();
         progress.on_edit();
-        let five = [("Draining", "consumers have 5 messages to read", false)];
-        let four = [("Draining", "consumers have 4 messages to read", false)];
+        let five = [(WaitReason::Draining, "consumers have 5 messages to read", false)];
+        let four = [(WaitReason::Draining, "consumers have 4 messages to read", false)];
         assert_eq!(
             texts(&progress.new_events(&converged(&five, false))),
             ["consumers have 5 messages to read"]
@@ -300,8 +299,10 @@ mod tests {
     #[test]
     fn only_blocked_waits_are_reported_during_startup() {
         let mut progress = ProgressReporter::default();
-        let waiting =
-            [("Creating", "a member is not ready", false), ("VolumeLost", "its volume is empty", true)];
+        let waiting = [
+            (WaitReason::Creating, "a member is not ready", false),
+            (WaitReason::VolumeLost, "its volume is empty", true),
+        ];
         assert_eq!(texts(&progress.new_events(&converged(&waiting, false))), ["its volume is empty"]);
         assert_eq!(texts(&progress.new_events(&converged(&[], true))), [""; 0]);
     }

@@ -14,7 +14,7 @@ use crate::properties::put;
 use crate::records::groups::running_groups;
 use crate::records::served::restore_time;
 use crate::running::stored_config;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::{HIDDEN, Topology};
 
 /// The `archiveUrl` of a manifest without `url`. `gantry up` replaces it with a directory in its data directory.
@@ -143,7 +143,7 @@ pub(crate) fn invalid_claims(desired: &Desired, next: u32) -> Vec<Waiting> {
                 Some(_) => continue,
             };
             let message = format!("{annotation}={entry}: {why}; change the annotation, or remove it");
-            found.push(Waiting::blocked("RequestRefused", message));
+            found.push(Waiting::blocked(WaitReason::RequestRefused, message));
         }
     }
 

@@ -16,7 +16,7 @@ use crate::observed::{
 use crate::plan;
 use crate::resources::broker_services::can_redirect;
 use crate::status::conditions::security::gaps;
-use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, Waiting};
+use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, WaitReason, Waiting};
 use crate::time::elapsed;
 use simulator::Simulator;
 
@@ -117,7 +117,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
         recorder.record(&simulator, &plan.steps, &plan.waiting);
 
         let is_idle = plan.steps.is_empty() && !simulator.is_about_to_change();
-        let approval = plan.waiting.iter().any(|waiting| waiting.reason == "AwaitingApproval");
+        let approval = plan.waiting.iter().any(|waiting| waiting.reason == WaitReason::AwaitingApproval);
         let rollout = plan.status.rollout.as_ref().map(|rollout| rollout.id.clone());
 
         for step in &plan.steps {
@@ -139,7 +139,7 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
         } else {
             idle += interval;
             // Steps that depend on an object that cannot be created wait as long as the collision lasts.
-            let collides = waiting.iter().any(|waiting| waiting.reason == "NameCollision");
+            let collides = waiting.iter().any(|waiting| waiting.reason == WaitReason::NameCollision);
             let timeout = if simulator.is_stuck() || collides { STUCK_IDLE_TIMEOUT } else { IDLE_TIMEOUT };
             if idle > timeout {
                 break;

@@ -14,9 +14,8 @@ use serde_json::Value;
 use crate::explain::objects::Cause;
 use crate::labels::{FINALIZER, OPERATOR};
 use crate::observed::ObservedCluster;
-use crate::queue_lists::MOVING_KEYS;
 use crate::status::stalled::STUCK;
-use crate::step::NOT_ITS_TURN;
+use crate::step::WaitReason;
 use crate::{Timestamp, faults, reasons};
 
 mod objects;
@@ -92,7 +91,11 @@ pub fn explain(input: &ExplainInput, now: Timestamp) -> Explanation {
         // A condition shows only one move.
         for KeyMove { topic, message, .. } in &cluster.status.topics.moves {
             if !findings.iter().any(|finding| finding.message.contains(message)) {
-                findings.push(finding_for_reason(&format!("Topic {topic}"), MOVING_KEYS, message));
+                findings.push(finding_for_reason(
+                    &format!("Topic {topic}"),
+                    WaitReason::MovingKeys.as_str(),
+                    message,
+                ));
             }
         }
     }
@@ -219,7 +222,7 @@ fn pending_deletion(cluster: &ObservedCluster, check_pods: &str) -> Finding {
 /// Whether a cluster's rolling restart is waiting for the restarts of other clusters.
 pub fn waits_for_others(cluster: &ObservedCluster) -> bool {
     let reason = cluster.status.rollout.as_ref().and_then(|rollout| rollout.waiting_reason.as_deref());
-    reason == Some(NOT_ITS_TURN)
+    reason == Some(WaitReason::NotItsTurn.as_str())
 }
 
 /// Returns a finding for each cluster whose rolling restart this cluster is waiting for.

@@ -6,11 +6,11 @@ use manifest::cluster::status::{GroupStatus, LastFailover};
 use protocol::reasons::Warning;
 
 use crate::desired::Desired;
-use crate::step::{LOG_REPAIRED, Waiting};
+use crate::step::{WaitReason, Waiting};
 
-pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
+pub(crate) const POSSIBLE_LOSS: &str = WaitReason::PossibleLoss.as_str();
 /// Substitute for a reason that this version does not know.
-pub(crate) const UNKNOWN: &str = "BrokerFault";
+pub(crate) const UNKNOWN: &str = WaitReason::BrokerFault.as_str();
 /// Reasons of the condition `Archived` that end without an administrator, or that the manifest asks for.
 pub(crate) const ARCHIVE_PROGRESS: [&str; 5] =
     ["AwaitingRestart", "Backfilling", "HandingOver", "Restoring", "Stopped"];
@@ -18,15 +18,23 @@ pub(crate) const ARCHIVE_PROGRESS: [&str; 5] =
 pub(crate) const LOSS_REPORTED_S: i64 = 3_600;
 
 /// The faults that brokers report, most severe first: reason, alert severity, alert summary.
-pub(crate) const BROKER_FAULTS: [(&str, &str, &str); 8] = [
-    (POSSIBLE_LOSS, "critical", "{{ $labels.pod }} has truncated confirmed messages and set them aside"),
-    ("LogDamaged", "critical", "{{ $labels.pod }} has unreadable messages and has found no good copy yet"),
-    ("DiskFailing", "critical", "writes to the disk of {{ $labels.pod }} fail or hang"),
-    ("TableDamaged", "critical", "a metadata table of {{ $labels.pod }} is damaged"),
-    ("LogIncomplete", "warning", "{{ $labels.pod }} lacks old segments that its master has"),
-    ("ClockSkew", "warning", "the clock of {{ $labels.pod }} is or was wrong"),
-    ("ConnectionLimit", "warning", "{{ $labels.pod }} is at its connection limit"),
-    ("TableNearLimit", "warning", "a metadata table of {{ $labels.pod }} is nearly full"),
+pub(crate) const BROKER_FAULTS: [(WaitReason, &str, &str); 8] = [
+    (
+        WaitReason::PossibleLoss,
+        "critical",
+        "{{ $labels.pod }} has truncated confirmed messages and set them aside",
+    ),
+    (
+        WaitReason::LogDamaged,
+        "critical",
+        "{{ $labels.pod }} has unreadable messages and has found no good copy yet",
+    ),
+    (WaitReason::DiskFailing, "critical", "writes to the disk of {{ $labels.pod }} fail or hang"),
+    (WaitReason::TableDamaged, "critical", "a metadata table of {{ $labels.pod }} is damaged"),
+    (WaitReason::LogIncomplete, "warning", "{{ $labels.pod }} lacks old segments that its master has"),
+    (WaitReason::ClockSkew, "warning", "the clock of {{ $labels.pod }} is or was wrong"),
+    (WaitReason::ConnectionLimit, "warning", "{{ $labels.pod }} is at its connection limit"),
+    (WaitReason::TableNearLimit, "warning", "a metadata table of {{ $labels.pod }} is nearly full"),
 ];
 
 /// Returns a broker's faults, most severe first, followed by its repairs, which do not block.
@@ -37,17 +45,19 @@ pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
 
 fn of_warning(pod: &str, warning: &Warning) -> Option<Waiting> {
     let message = format!("{pod}: {}", warning.text());
-    match BROKER_FAULTS.iter().find(|known| known.0 == warning.reason()) {
-        Some((reason, ..)) => Some(Waiting::blocked(reason, message)),
-        None if warning.reason() == LOG_REPAIRED => Some(Waiting::pending(LOG_REPAIRED, message)),
+    match BROKER_FAULTS.iter().find(|known| known.0.as_str() == warning.reason()) {
+        Some((reason, ..)) => Some(Waiting::blocked(*reason, message)),
+        None if warning.reason() == WaitReason::LogRepaired.as_str() => {
+            Some(Waiting::pending(WaitReason::LogRepaired, message))
+        }
         None if warning.is_advisory() => None,
-        None => Some(Waiting::blocked(UNKNOWN, format!("{pod}: {warning}"))),
+        None => Some(Waiting::blocked(WaitReason::BrokerFault, format!("{pod}: {warning}"))),
     }
 }
 
 /// Returns the faults of the whole cluster, most severe first.
 pub(crate) fn all(desired: &Desired, groups: &[GroupStatus], lossy: Option<&LastFailover>) -> Vec<Waiting> {
-    let loss = lossy.map(|lossy| Waiting::blocked(POSSIBLE_LOSS, describe_loss(lossy)));
+    let loss = lossy.map(|lossy| Waiting::blocked(WaitReason::PossibleLoss, describe_loss(lossy)));
     let members = groups.iter().flat_map(|group| &group.members);
     worst_first(loss.into_iter().chain(members.flat_map(|member| of_broker(desired, &member.pod))).collect())
 }

@@ -23,7 +23,7 @@ use crate::records::groups::Records;
 use crate::records::mqtt_home;
 use crate::running::members::ObservedMembers;
 use crate::status::{self, stalled};
-use crate::step::{Action, Plan, Step, WRITE_FAILED, Waiting};
+use crate::step::{Action, Plan, Step, WaitReason, Waiting};
 use crate::topology::Topology;
 use crate::{faults, resources};
 
@@ -36,7 +36,7 @@ pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan 
 
     let mut outcome = decide(&desired, &members);
     let failure = observed.write_failure.as_ref().filter(|_| !outcome.steps.is_empty());
-    outcome.waiting.extend(failure.map(|failure| Waiting::blocked(WRITE_FAILED, failure)));
+    outcome.waiting.extend(failure.map(|failure| Waiting::blocked(WaitReason::WriteFailed, failure)));
     let stuck = stalled::find(&desired, &members, &outcome.waiting);
 
     let status = status::status(&desired, &members, &outcome, stuck.as_ref());

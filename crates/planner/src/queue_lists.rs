@@ -30,11 +30,6 @@ pub use wait::Wait;
 /// Remoting clients fetch routes every 30 seconds. The rest covers rounding and the request itself.
 pub const ROUTE_TIME: Duration = Duration::from_secs(32);
 
-/// The reason of conditions and events while keys move.
-pub(crate) const MOVING_KEYS: &str = "MovingKeys";
-/// The reason of a scale-in that waits for a change of a topic's placement.
-pub(crate) const PLACED_TOPIC: &str = "PlacedTopic";
-
 /// The input of all decisions about queue lists.
 pub struct Input<'a> {
     /// The broker groups by index, without those that are being removed.

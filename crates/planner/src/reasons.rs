@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use crate::step::NOT_ITS_TURN;
+use crate::step::WaitReason;
 
 /// The reasons of each condition. Each reason has a troubleshooting entry. `Stuck` is followed by its cause, as in
 /// `Stuck:Unschedulable`.
@@ -208,7 +208,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
 ];
 
 /// Wait reasons of a rolling restart.
-pub(crate) const ROLLOUT_WAITS: [&str; 4] = ["RollingOut", NOT_ITS_TURN, "WindowClosed", "AwaitingApproval"];
+pub(crate) const ROLLOUT_WAITS: [WaitReason; 4] =
+    [WaitReason::RollingOut, WaitReason::NotItsTurn, WaitReason::WindowClosed, WaitReason::AwaitingApproval];
 
 /// Maximum length of a condition message.
 pub(crate) const MAX_MESSAGE_CHARS: usize = 1_024;

@@ -13,7 +13,7 @@ use protocol::reasons::Warning;
 
 use crate::decisions::key_moves;
 use crate::decisions::outcome::Outcome;
-use crate::decisions::scale_in::Progress;
+use crate::decisions::scale_in::{DrainPhase, Progress};
 use crate::decisions::writable::is_writable;
 use crate::desired::Desired;
 use crate::labels::{Part, ROLE};
@@ -211,9 +211,9 @@ fn apply_record(group: &mut GroupStatus, record: &Record) {
             let drain = group.drain.get_or_insert_default();
             drain.started_at = record.since.map(|since| since.to_string());
             if record.state == GroupState::Removing {
-                drain.phase = "Removing".to_owned();
+                drain.phase = DrainPhase::Removing.as_str().to_owned();
             } else if drain.phase.is_empty() {
-                drain.phase = "Requested".to_owned();
+                drain.phase = DrainPhase::Requested.as_str().to_owned();
             }
         }
         GroupState::Joining | GroupState::Active => group.drain = None,
@@ -253,7 +253,7 @@ fn group(
 
 fn show_drain(desired: &Desired, index: u32, drain: &mut DrainStatus, progress: Option<&Progress>) {
     if let Some(Progress::Waiting { phase, .. }) = progress {
-        drain.phase = (*phase).to_owned();
+        drain.phase = phase.as_str().to_owned();
     }
     if let Some(found) = desired.observed.drains.get(&index).and_then(|response| response.known()) {
         drain.remaining_messages = i64::try_from(found.unread()).unwrap_or(i64::MAX);
@@ -355,7 +355,7 @@ fn rollout(outcome: &Outcome) -> Option<RolloutStatus> {
         total: to_i32(rollout.total),
         current: rollout.current.clone(),
         waiting_for: waiting.map(|waiting| waiting.message.clone()),
-        waiting_reason: waiting.map(|waiting| waiting.reason.to_owned()),
+        waiting_reason: waiting.map(|waiting| waiting.reason.to_string()),
     })
 }
 

@@ -12,7 +12,11 @@ use serde_json::{Value, json};
 use crate::access::{Entry, INNER_USERS, SERVER, SUPER_USERS, SecretWrite};
 use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{ExclusiveMetadata, ObservedPod};
-use crate::queue_lists::{ListChange, MOVING_KEYS};
+use crate::queue_lists::ListChange;
+
+mod wait_reason;
+
+pub use wait_reason::WaitReason;
 
 /// A member that has not been ready for this long is assumed to be unable to start.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -125,9 +129,9 @@ pub enum Action {
 /// Something that the plan is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Waiting {
-    /// One-word reason. Conditions use it if it is one of their reasons. A rollout can wait for days with
+    /// Conditions use it if it is one of their reasons. A rollout can wait for days with
     /// `AwaitingApproval` or `WindowClosed`.
-    pub reason: &'static str,
+    pub reason: WaitReason,
     /// Description, with the remedy if an administrator must act.
     pub message: String,
     /// Whether an administrator must act.
@@ -145,38 +149,28 @@ pub(crate) const ADOPTED_EVENT: &str = "Adopted";
 /// Event reason of a change of master that nobody requested. It is a warning.
 pub const FAILOVER_EVENT: &str = "Failover";
 
-/// Wait reason of a repair that a broker has made by itself.
-pub const LOG_REPAIRED: &str = "LogRepaired";
-
-/// Wait reason of a write that the API server keeps rejecting, or that has no effect.
-pub(crate) const WRITE_FAILED: &str = "WriteFailed";
-
-/// Wait reason of a rolling restart that cannot start because too many other clusters are restarting pods.
-pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
-
-/// Wait reason of a rolling restart outside `spec.brokers.rollout.window`.
-pub(crate) const WINDOW_CLOSED: &str = "WindowClosed";
-
 impl Waiting {
     /// Returns a wait that needs an administrator.
-    pub fn blocked(reason: &'static str, message: impl Into<String>) -> Waiting {
+    pub fn blocked(reason: WaitReason, message: impl Into<String>) -> Waiting {
         Waiting { reason, message: message.into(), blocked: true, field: None }
     }
 
     /// Returns a wait that ends without an administrator.
-    pub(crate) fn pending(reason: &'static str, message: impl Into<String>) -> Waiting {
+    pub(crate) fn pending(reason: WaitReason, message: impl Into<String>) -> Waiting {
         Waiting { reason, message: message.into(), blocked: false, field: None }
     }
 
     /// Returns a wait for an administrator that is about one field of the manifest.
-    pub(crate) fn blocked_by(field: &str, reason: &'static str, problem: &str) -> Waiting {
+    pub(crate) fn blocked_by(field: &str, reason: WaitReason, problem: &str) -> Waiting {
         Waiting { field: Some(field.to_owned()), ..Waiting::blocked(reason, format!("{field}: {problem}")) }
     }
 
     /// Whether to emit an event when this first appears: it is blocked, it waits for other clusters to restart, or it
     /// reports a move of keys or a repair.
     pub fn needs_event(&self) -> bool {
-        self.blocked || [NOT_ITS_TURN, MOVING_KEYS, LOG_REPAIRED].contains(&self.reason)
+        self.blocked
+            || [WaitReason::NotItsTurn, WaitReason::MovingKeys, WaitReason::LogRepaired]
+                .contains(&self.reason)
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use manifest::Validated;
 use manifest::units::ByteSize;
 use members::{ProbeResults, RemoteMembers, Secret};
+use planner::step::WaitReason;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -103,8 +104,9 @@ impl Runner {
         self.mounted = Secret::read_dir(&self.access_dir()).unwrap_or_default();
         self.model.secrets.insert(self.model.names().access_secret(), self.mounted.clone());
         let waiting = self.model.converge(&self.responses, now()).plan.waiting;
-        if let Some(waiting) =
-            waiting.into_iter().find(|waiting| ["SecretMissing", "SecretUnusable"].contains(&waiting.reason))
+        if let Some(waiting) = waiting
+            .into_iter()
+            .find(|waiting| [WaitReason::SecretMissing, WaitReason::SecretUnusable].contains(&waiting.reason))
         {
             return Err(StartError::Secret(waiting.message));
         }

@@ -21,7 +21,7 @@ use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{ObservedObject, ObservedSecret};
 use crate::resources::access_files;
 use crate::resources::child::annotated;
-use crate::step::{Action, Step, Waiting};
+use crate::step::{Action, Step, WaitReason, Waiting};
 use crate::topology::Topology;
 use modes::Prerequisites;
 
@@ -182,7 +182,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
             desired.names.access_secret(),
             delivery::DELIVERY_TIMEOUT_S
         );
-        decision.waiting.push(Waiting::blocked("StepFailed", message));
+        decision.waiting.push(Waiting::blocked(WaitReason::StepFailed, message));
     }
 }
 
@@ -193,7 +193,7 @@ fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<W
     (in_progress && decision.waiting.is_empty()).then(|| {
         let name = desired.names.access_secret();
         let message = format!("servers load TLS and access control from Secret {name}, step by step");
-        Waiting::pending("Securing", message)
+        Waiting::pending(WaitReason::Securing, message)
     })
 }
 
@@ -277,11 +277,12 @@ fn source<'a>(
     name: &str,
     remedy: &str,
 ) -> Result<Option<&'a ObservedSecret>, Waiting> {
-    let missing =
-        || Waiting::blocked_by(field, "SecretMissing", &format!("there is no Secret {name}: {remedy}"));
+    let missing = || {
+        Waiting::blocked_by(field, WaitReason::SecretMissing, &format!("there is no Secret {name}: {remedy}"))
+    };
     desired.observed.secrets.get(name).map(|found| found.as_ref().ok_or_else(missing)).transpose()
 }
 
 fn unusable(field: &str, name: &str, why: &str) -> Waiting {
-    Waiting::blocked_by(field, "SecretUnusable", &format!("Secret {name} cannot be used: {why}"))
+    Waiting::blocked_by(field, WaitReason::SecretUnusable, &format!("Secret {name} cannot be used: {why}"))
 }

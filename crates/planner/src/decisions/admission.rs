@@ -12,7 +12,7 @@ use crate::desired::Desired;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::reasons::MAX_MESSAGE_CHARS;
 use crate::running::members::child;
-use crate::step::{WRITE_FAILED, Waiting};
+use crate::step::{WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// Interval for writing an essential field again, in case the webhook has been corrected.
@@ -53,7 +53,7 @@ pub(crate) fn report<'a>(
                 "{reference}: an admission webhook or policy changes {field}, which the operator must control; exclude \
                  this field from it"
             );
-            outcome.waiting.push(Waiting::blocked(WRITE_FAILED, message));
+            outcome.waiting.push(Waiting::blocked(WaitReason::WriteFailed, message));
         } else if changes.len() < MAX_ADMISSION_CHANGES {
             let fields = Vec::from_iter(differences.into_iter().map(|difference| difference.path)).join(", ");
             let fields = fields.chars().take(MAX_MESSAGE_CHARS).collect();

@@ -14,20 +14,20 @@ use crate::old_version;
 use crate::records::groups::Records;
 use crate::records::{archived_groups, mqtt_home};
 use crate::running::members::{ObservedGroup, ObservedMembers, child};
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::VolumeTemplate;
 
 /// Returns the reasons why the manifest cannot be applied to this cluster. If there are any, the running cluster is
 /// left unchanged.
 pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {
     if let Some(problem) = request_problem(&desired.effective.version) {
-        return vec![Waiting::blocked("UnsupportedVersionJump", problem.to_string())];
+        return vec![Waiting::blocked(WaitReason::UnsupportedVersionJump, problem.to_string())];
     }
 
     let mut problems = Vec::from_iter(version_jump(desired));
     problems.extend(rollback_without_feature(desired, members));
     let invalid = desired.validated.problems_on_kubernetes().iter();
-    problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.as_str(), problem.to_string())));
+    problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.into(), problem.to_string())));
     // The manifest may name broker groups that only the archive has so far.
     if !archived_groups::is_undecided(desired) {
         problems.extend(unknown_groups(desired, members));
@@ -48,7 +48,7 @@ pub(crate) fn runs_old_version(desired: &Desired) -> Option<Waiting> {
     let name_servers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, desired.names.name_servers()));
 
     let version = old_version::find(&observed.cluster, name_servers).filter(|_| !observed.is_local)?;
-    Some(Waiting::blocked("UnsupportedVersionJump", runs_too_old(&version)))
+    Some(Waiting::blocked(WaitReason::UnsupportedVersionJump, runs_too_old(&version)))
 }
 
 /// Reports listed indexes that were not in use at the restored time. The manifest is not rejected for them, because
@@ -68,7 +68,7 @@ fn version_jump(desired: &Desired) -> Option<Waiting> {
     let text = format!(
         "spec.version: \"{to}\" cannot follow {from}, which runs: {ALLOWED_JUMPS}; set it to one that is near"
     );
-    (!can_jump(from, to)).then(|| Waiting::blocked("UnsupportedVersionJump", text))
+    (!can_jump(from, to)).then(|| Waiting::blocked(WaitReason::UnsupportedVersionJump, text))
 }
 
 /// Rejects a rollback to a version that lacks a feature which the manifest asks for, or which a broker's store uses.
@@ -83,7 +83,7 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
 
     let problem = rollback_problem(from, to, used)?;
     Some(Waiting::blocked(
-        "UnsupportedVersionJump",
+        WaitReason::UnsupportedVersionJump,
         format!("spec.version: \"{to}\" cannot follow {from}: {problem}"),
     ))
 }
@@ -102,7 +102,7 @@ fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> 
         .map(|index| {
             let text =
                 format!("spec.brokers.remove: there is no broker group {index}; remove it from the list");
-            Waiting::blocked("UnknownGroupIndex", text)
+            Waiting::blocked(WaitReason::UnknownGroupIndex, text)
         })
         .collect()
 }
@@ -138,7 +138,7 @@ fn retired_groups(desired: &Desired, members: &ObservedMembers) -> Option<Waitin
          again; list {existing}, or new indexes from {next}",
         format_groups(&retired),
     );
-    Some(Waiting::blocked("InvalidSpec", text))
+    Some(Waiting::blocked(WaitReason::InvalidSpec, text))
 }
 
 /// Rejects PVCs left by an earlier cluster of the same name, unless the adopt annotation names that cluster or it is
@@ -161,7 +161,7 @@ fn foreign_volumes(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting>
                  this cluster with {ADOPT}={uid}; to start empty, delete the claim",
                 claim.name
             );
-            Waiting::blocked("NameCollision", text)
+            Waiting::blocked(WaitReason::NameCollision, text)
         })
         .collect()
 }
@@ -233,7 +233,7 @@ fn unlisted_volumes(desired: &Desired, members: &ObservedMembers) -> Option<Wait
              again once they run, so that they are drained first; or delete the claims of empty broker groups",
             format_groups(&unlisted),
         );
-        Waiting::blocked("NameCollision", text)
+        Waiting::blocked(WaitReason::NameCollision, text)
     })
 }
 
@@ -252,7 +252,7 @@ fn surplus_volumes(desired: &Desired, members: &ObservedMembers) -> Option<Waiti
             stored.join(", "),
             stored.len(),
         );
-        Waiting::blocked("NameCollision", text)
+        Waiting::blocked(WaitReason::NameCollision, text)
     })
 }
 
@@ -284,7 +284,8 @@ fn controller_storage_conflict(desired: &Desired, members: &ObservedMembers) -> 
                     Controller, or delete the claims to start empty";
         let is_adopting =
             all.may_have_data() && claims(members).next().is_some() && is_new_cluster(desired, members);
-        return (is_adopting || all.workload.set.is_some()).then(|| Waiting::blocked("NameCollision", text));
+        return (is_adopting || all.workload.set.is_some())
+            .then(|| Waiting::blocked(WaitReason::NameCollision, text));
     };
 
     let wanted = VolumeTemplate::of_controllers(&spec.storage);

@@ -18,7 +18,7 @@ use crate::records::groups::running_groups;
 use crate::resources::secrets::secret_keys;
 use crate::running::deployments::is_disabled;
 use crate::running::members::{ObservedMembers, child};
-use crate::step::{ADOPTED_EVENT, Action, Disruption, MIGRATION_EVENT, Step, Waiting};
+use crate::step::{ADOPTED_EVENT, Action, Disruption, MIGRATION_EVENT, Step, WaitReason, Waiting};
 
 /// Number of static ConfigMap versions that are retained for a rollback.
 const RETAINED_STATIC_CONFIGS: usize = 3;
@@ -187,10 +187,10 @@ pub(crate) fn delete_leftovers(
                 let set = sets.find(|set| set.object.uid == observed.uid);
                 if set.is_some_and(|set| set.replicas == 0 && set.pods == 0) {
                     obsolete.push(reference);
-                } else if !outcome.waiting.iter().any(|waiting| waiting.reason == "Creating") {
+                } else if !outcome.waiting.iter().any(|waiting| waiting.reason == WaitReason::Creating) {
                     let message =
                         format!("{reference} belongs to no broker group; scale it to 0 if it is not needed");
-                    outcome.waiting.push(Waiting::blocked("Blocked", message));
+                    outcome.waiting.push(Waiting::blocked(WaitReason::Blocked, message));
                 }
             }
             Kind::ConfigMap if is_static_config => {

@@ -12,7 +12,7 @@ use crate::observed::{GroupMaster, StoreState};
 use crate::records::groups::Records;
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::running::stored_config::expected_store;
-use crate::step::{ControllerCommand, Step, Waiting};
+use crate::step::{ControllerCommand, Step, WaitReason, Waiting};
 
 /// Returns the step that sends a command to the controllers' leader, or `None` if there is no leader.
 fn command(desired: &Desired, command: ControllerCommand, reason: String) -> Option<Step> {
@@ -85,7 +85,7 @@ pub(crate) fn requested(desired: &Desired, members: &ObservedMembers, outcome: &
                 Ok(step) => steps.extend(step),
                 Err(why) => {
                     let message = format!("{annotation}={entry}: {why}; change the annotation, or remove it");
-                    outcome.waiting.push(Waiting::blocked("RequestRefused", message));
+                    outcome.waiting.push(Waiting::blocked(WaitReason::RequestRefused, message));
                 }
             }
         }

@@ -12,7 +12,7 @@ use crate::observed::ObservedPeer;
 use crate::resources;
 use crate::running::members::{ObservedMembers, child};
 use crate::running::stored_config;
-use crate::step::{Disruption, Step, Waiting};
+use crate::step::{Disruption, Step, WaitReason, Waiting};
 use crate::topology::{ControllerTopology, VolumeTemplate};
 
 /// Returns the current controller topology, and adds the steps for the controllers' volumes.
@@ -55,7 +55,7 @@ pub(crate) fn topology(
     if replicas > wanted && !desired.spec().stopped {
         let message =
             format!("controllers scale from {replicas} to {wanted} when the others have left the Raft group");
-        outcome.waiting.push(Waiting::pending("ScalingIn", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::ScalingIn, message));
     }
 
     outcome.waiting.extend(
@@ -193,7 +193,7 @@ pub(crate) fn plan_restarts(
     if let Some(other) = unhealthy {
         let message =
             format!("{} has not caught up with the other controllers", desired.names.controller(other));
-        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
         return PriorRestarts::InProgress(None);
     }
 

@@ -10,7 +10,7 @@ use crate::desired::Desired;
 use crate::labels::{CLUSTER_UID, FINALIZER};
 use crate::object::{Kind, ObjectRef};
 use crate::running::members::{ObservedMembers, ObservedWorkload};
-use crate::step::{Action, Disruption, Step, Waiting};
+use crate::step::{Action, Disruption, Step, WaitReason, Waiting};
 
 /// Returns the next deletion steps, or what the deletion waits for.
 pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec<Step>, Waiting> {
@@ -18,7 +18,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
         return Ok(Vec::new());
     }
 
-    let wait = |message: &str| Err(Waiting::pending("Deleting", message));
+    let wait = |message: &str| Err(Waiting::pending(WaitReason::Deleting, message));
     if desired.spec().deletion.protection {
         return Err(protected());
     }
@@ -76,7 +76,7 @@ pub(crate) fn decide(desired: &Desired, members: &ObservedMembers) -> Result<Vec
 pub(crate) fn protected() -> Waiting {
     let message = "it was deleted, which cannot be undone, and spec.deletion.protection is true: set it to false to finish \
                    the deletion";
-    Waiting::blocked("Deleting", message)
+    Waiting::blocked(WaitReason::Deleting, message)
 }
 
 /// Deletes the Deployments. Their pods hold no state, so the deletion does not wait for them.

@@ -6,7 +6,7 @@ use crate::desired::Desired;
 use crate::labels::{DESIRED_STATE_HASH, annotation};
 use crate::object::{Object, ObjectRef, is_empty};
 use crate::observed::ObservedObject;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 
 /// Returns why a child resource must be updated, if it must.
 pub(crate) fn difference(desired: &Desired, object: &Object, observed: &ObservedObject) -> Option<String> {
@@ -28,5 +28,5 @@ pub(crate) fn difference(desired: &Desired, object: &Object, observed: &Observed
 pub(crate) fn collision(reference: &ObjectRef) -> Waiting {
     let message =
         format!("{reference} exists and belongs to someone else; delete it, or name the cluster differently");
-    Waiting::blocked("NameCollision", message)
+    Waiting::blocked(WaitReason::NameCollision, message)
 }

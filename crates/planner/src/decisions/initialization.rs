@@ -8,7 +8,7 @@ use crate::desired::Desired;
 use crate::hash::hash8;
 use crate::labels::REBUILD_CONTROLLERS;
 use crate::running::members::ObservedMembers;
-use crate::step::{ControllerCommand, Step, Waiting};
+use crate::step::{ControllerCommand, Step, WaitReason, Waiting};
 
 /// The recorded state of the Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -78,10 +78,10 @@ pub(crate) fn cannot_elect(
              master that fails is not replaced; bring the current volumes of the controllers back, or \
              empty all of them and rebuild the state from the brokers' logs: gantry controllers rebuild"
         );
-        return Some(Waiting::blocked("StateLost", message));
+        return Some(Waiting::blocked(WaitReason::StateLost, message));
     }
 
-    let waits = |message: &str| Waiting::pending("NoControllerLeader", message);
+    let waits = |message: &str| Waiting::pending(WaitReason::NoControllerLeader, message);
     let Some(identity) = recorded.identity.as_ref().filter(|_| recorded.initialized) else {
         return Some(waits(
             "the controllers are initialized when all of them run and respond to the operator",
@@ -108,7 +108,7 @@ pub(crate) fn cannot_elect(
     } else {
         return Some(waits("no controller is the leader of a majority: a master that fails is not replaced"));
     };
-    Some(Waiting::blocked("StateLost", message))
+    Some(Waiting::blocked(WaitReason::StateLost, message))
 }
 
 /// Whether every controller reports an empty disk. One that does not respond may have state.

@@ -9,14 +9,13 @@ use super::applied_config::configured_permission;
 use super::outcome::Outcome;
 use super::scale_in::Progress;
 use crate::Timestamp;
+use crate::decisions::scale_in::DrainPhase;
 use crate::decisions::writable;
 use crate::desired::Desired;
-use crate::queue_lists::{
-    BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange, MOVING_KEYS, PLACED_TOPIC,
-};
+use crate::queue_lists::{BrokerGroup, ChangeKind, Decision, Hold, Input, ListChange};
 use crate::reasons::MAX_MESSAGE_CHARS;
 use crate::records::groups::{Records, running_groups};
-use crate::step::{Action, Step, Waiting};
+use crate::step::{Action, Step, WaitReason, Waiting};
 use crate::time::elapsed;
 use crate::topology::READ_WRITE;
 
@@ -64,7 +63,12 @@ pub(crate) fn plan(desired: &Desired, outcome: &mut Outcome) -> Vec<Step> {
         // It explains more than the wait of a drain, which conditions would otherwise show.
         outcome.waiting.insert(
             0,
-            Waiting { reason: MOVING_KEYS, message: first.message.clone(), blocked: is_blocked, field: None },
+            Waiting {
+                reason: WaitReason::MovingKeys,
+                message: first.message.clone(),
+                blocked: is_blocked,
+                field: None,
+            },
         );
     }
 
@@ -126,26 +130,26 @@ pub(super) fn drain_progress(desired: &Desired, hold: &Hold, started: Timestamp)
 
     let (reason, message) = match hold {
         Hold::Placement(topic) => (
-            PLACED_TOPIC,
+            WaitReason::PlacedTopic,
             format!(
                 "the placement of topic {topic} names no other active broker group; change spec.placement of its \
                  RocketMQTopic, or cancel the scale-in"
             ),
         ),
         Hold::QueueList(topic) if is_late => (
-            "TimedOut",
+            WaitReason::TimedOut,
             format!(
                 "the keys of topic {topic} have not moved after {}s: status.topics.moves says why",
                 timeout.as_secs()
             ),
         ),
         Hold::QueueList(topic) => (
-            MOVING_KEYS,
+            WaitReason::MovingKeys,
             format!("it accepts messages until the keys of topic {topic} have moved to other broker groups"),
         ),
         Hold::Unknown => return None,
     };
-    Some(Progress::Waiting { reason, phase: MOVING_KEYS, message })
+    Some(Progress::Waiting { reason, phase: DrainPhase::MovingKeys, message })
 }
 
 pub(crate) fn input<'a>(desired: &Desired<'a>) -> Input<'a> {

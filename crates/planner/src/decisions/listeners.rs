@@ -14,7 +14,7 @@ use crate::records::groups::running_groups;
 use crate::resources::addresses::{Missing, of_broker};
 use crate::resources::endpoints::of_name_server;
 use crate::running::members::ObservedMembers;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// A load balancer that has no address after this time needs an administrator.
@@ -32,7 +32,7 @@ pub(crate) fn report_unreachable(desired: &Desired, members: &ObservedMembers, o
             if reported.insert(message.clone()) {
                 let message = format!("listener {}: {message}", listener.name);
                 outcome.waiting.push(Waiting {
-                    reason: "ListenerWithoutAddress",
+                    reason: WaitReason::ListenerWithoutAddress,
                     message,
                     blocked,
                     field: None,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::desired::Desired;
 use crate::labels::POD_NAME;
 use crate::observed::ObservedPod;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// Kubernetes gives up on the pods of an unreachable node after the same time, by default.
@@ -35,7 +35,7 @@ pub(crate) fn report(desired: &Desired) -> Vec<Waiting> {
              run kubectl delete node {node}",
             pods.join(", ")
         );
-        Waiting::blocked("NodeLost", message)
+        Waiting::blocked(WaitReason::NodeLost, message)
     };
     lost.into_iter().map(describe).collect()
 }

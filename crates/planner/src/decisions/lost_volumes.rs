@@ -14,12 +14,13 @@ use crate::desired::Desired;
 use crate::observed::{ObservedPod, ObservedPvc};
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::running::volumes::VolumeNode;
-use crate::step::{Action, Disruption, Step, Waiting};
+use crate::step::{Action, Disruption, Step, WaitReason, Waiting};
 
 /// Returns the next step of a replacement, and reports the lost volumes that need an administrator.
 pub(crate) fn replace(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) -> Option<Step> {
     let mut steps = Vec::new();
-    let mut report = |message: String| outcome.waiting.push(Waiting::blocked("VolumeLost", message));
+    let mut report =
+        |message: String| outcome.waiting.push(Waiting::blocked(WaitReason::VolumeLost, message));
 
     for (index, group) in &members.groups {
         for (ordinal, claim, loss) in lost_claims(desired, group) {

@@ -17,7 +17,7 @@ use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{Observation, ObservedFailover};
 use crate::running::members::{ObservedGroup, ObservedMembers, child};
 use crate::running::stored_config;
-use crate::step::{Action, FAILOVER_EVENT, Step, Waiting};
+use crate::step::{Action, FAILOVER_EVENT, Step, WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// A running member that has not applied its settings after this time is reported.
@@ -62,7 +62,7 @@ pub(crate) fn push(
                      operator's log",
                     PUSH_TIMEOUT.as_secs()
                 );
-                outcome.waiting.push(Waiting::blocked("StepFailed", message));
+                outcome.waiting.push(Waiting::blocked(WaitReason::StepFailed, message));
             }
 
             let reason = format!("{pod} applies revision {revision} of its settings");

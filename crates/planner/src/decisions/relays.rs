@@ -3,11 +3,8 @@
 use crate::desired::Desired;
 use crate::resources::relay_path::{Path, current_path, is_relayed};
 use crate::running::relays::ObservedRelays;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::Topology;
-
-/// The wait reason while relays start or Services switch.
-pub(crate) const SWITCHING_RELAYS: &str = "SwitchingRelays";
 
 /// Returns what the relays or the Services are waiting for, if anything.
 pub(crate) fn wait(desired: &Desired, topology: &Topology) -> Option<Waiting> {
@@ -36,5 +33,5 @@ pub(crate) fn wait(desired: &Desired, topology: &Topology) -> Option<Waiting> {
     });
 
     let message = unfinished.or_else(|| ObservedRelays::of(desired)?.rollout())?;
-    Some(Waiting::pending(SWITCHING_RELAYS, message))
+    Some(Waiting::pending(WaitReason::SwitchingRelays, message))
 }

@@ -21,7 +21,7 @@ use crate::observed::{GroupMaster, ObservedPod};
 use crate::records::groups::{Records, running_groups};
 use crate::resources;
 use crate::running::members::{ObservedGroup, ObservedMembers};
-use crate::step::{Action, Disruption, NOT_ITS_TURN, Step, WINDOW_CLOSED, Waiting};
+use crate::step::{Action, Disruption, Step, WaitReason, Waiting};
 use crate::time::elapsed;
 use crate::topology::{READ_ONLY, READ_WRITE};
 
@@ -71,7 +71,7 @@ pub(crate) fn decide_rollout(
     let approved = desired.observed.cluster.annotations.get(APPROVE) == Some(&outcome.rollout.id);
     let hold_masters = match rollout.approval {
         Approval::Supervised if !approved => Some(Waiting::blocked(
-            "AwaitingApproval",
+            WaitReason::AwaitingApproval,
             format!("masters restart when this cluster has the annotation {APPROVE}={}", outcome.rollout.id),
         )),
         _ => None,
@@ -114,15 +114,20 @@ pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
 fn others_restart(desired: &Desired) -> Option<Waiting> {
     let others = &desired.observed.operator.blocking_clusters;
     (!others.is_empty()).then(|| {
-        Waiting::pending(NOT_ITS_TURN, format!("other clusters restart first: {}", others.join(", ")))
+        Waiting::pending(
+            WaitReason::NotItsTurn,
+            format!("other clusters restart first: {}", others.join(", ")),
+        )
     })
 }
 
 fn window_is_closed(desired: &Desired) -> Option<Waiting> {
     let windows = &desired.spec().brokers.rollout.window;
     match window::closed_window(windows, desired.now) {
-        Ok(closed) => closed.map(|text| Waiting::pending(WINDOW_CLOSED, text)),
-        Err(text) => Some(Waiting::blocked("InvalidSpec", format!("spec.brokers.rollout.window: {text}"))),
+        Ok(closed) => closed.map(|text| Waiting::pending(WaitReason::WindowClosed, text)),
+        Err(text) => {
+            Some(Waiting::blocked(WaitReason::InvalidSpec, format!("spec.brokers.rollout.window: {text}")))
+        }
     }
 }
 
@@ -284,12 +289,12 @@ pub(crate) fn restart_name_servers(
             outcome.rollout.current = Some(pod.name.clone());
         }
         let message = "a name server is not ready, or has only just become ready".to_owned();
-        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
         return PriorRestarts::InProgress(None);
     }
 
     if let Some(message) = awaited(*ordinal).filter(|_| pod.ready) {
-        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
         return PriorRestarts::InProgress(None);
     }
 
@@ -301,7 +306,7 @@ pub(crate) fn restart_name_servers(
         let message = format!(
             "the only name server restarts when producers know whether broker group {group} accepts messages"
         );
-        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
         return PriorRestarts::InProgress(None);
     }
 
@@ -359,7 +364,7 @@ pub(crate) fn restart(
     let template = resources::brokers::template(desired, restart.group);
     if !set.settled || set.template != Some(hash_of_template(&template)) || set.object.deleting {
         let message = format!("{} is not up to date yet", desired.names.group(restart.group));
-        outcome.waiting.push(Waiting::pending("RollingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
         return None;
     }
 
@@ -370,7 +375,7 @@ pub(crate) fn restart(
              then delete the pod",
             claim.name
         );
-        outcome.waiting.push(Waiting::blocked("VolumeLost", message));
+        outcome.waiting.push(Waiting::blocked(WaitReason::VolumeLost, message));
         return None;
     }
 
@@ -388,7 +393,7 @@ pub(crate) fn restart(
         RestartMethod::Evict if redirects && !service_redirect::is_redirected(desired, index, ordinal) => {
             let message =
                 format!("the addresses of {} are redirected to its master before it restarts", pod.name);
-            outcome.waiting.push(Waiting::pending("RollingOut", message));
+            outcome.waiting.push(Waiting::pending(WaitReason::RollingOut, message));
             None
         }
         method => {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::step::{Disruption, Waiting};
+use crate::step::{Disruption, WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// How long producers take to leave a read-only group. Clients refresh routes every 30 s, and one refresh may hit a
@@ -354,7 +354,7 @@ fn other_writable(groups: &[Group], group: &Group) -> bool {
 }
 
 fn rolling_out(message: String) -> Waiting {
-    Waiting::pending("RollingOut", message)
+    Waiting::pending(WaitReason::RollingOut, message)
 }
 
 #[cfg(test)]
@@ -413,7 +413,12 @@ mod tests {
     fn slaves_restart_first_and_master_only_after_producers_have_left() {
         use Disruption::{MemberLoss, WritePause};
         let far = Member { lag: Some(9), ..old() };
-        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true, field: None };
+        let held = Waiting {
+            reason: WaitReason::AwaitingApproval,
+            message: String::new(),
+            blocked: true,
+            field: None,
+        };
         type Row = (&'static str, Vec<Group>, Rules, Option<(u32, u32, Disruption)>, Vec<u32>);
         let cases: Vec<Row> = vec![
             ("nothing to do", vec![group(0, vec![good(), good()])], rules(), None, vec![]),
@@ -672,7 +677,12 @@ mod tests {
     fn slave_required_for_acks_restarts_like_a_master() {
         use Disruption::{MemberLoss, WritePause};
         let two = || Rules { acks: 2, ..rules() };
-        let held = Waiting { reason: "AwaitingApproval", message: String::new(), blocked: true, field: None };
+        let held = Waiting {
+            reason: WaitReason::AwaitingApproval,
+            message: String::new(),
+            blocked: true,
+            field: None,
+        };
         let supervised = || Rules { hold_masters: Some(held.clone()), ..two() };
         let other = || group(1, vec![good(), good()]);
         let of = |master, slave| group(0, vec![master, slave]);

@@ -7,6 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{IdleGroups, RetainedMessages, ScaleInPolicy};
 
 use crate::observed::{IdleGroup, Observation, ObservedDrain, ReaderId};
+use crate::step::WaitReason;
 use crate::time::elapsed;
 
 /// With policy `Force`: how long members have to confirm that they are read-only.
@@ -42,13 +43,36 @@ pub(crate) struct Drain<'a> {
 pub(crate) enum Progress {
     /// Not drained yet. `reason` is for the `ScaleIn` condition, and `phase` for the group's status.
     Waiting {
-        reason: &'static str,
-        phase: &'static str,
+        reason: WaitReason,
+        phase: DrainPhase,
         message: String,
     },
     /// Only the counts of lost messages have yet to move. They move last, because they include what the removal abandons.
     MovingLossCounts,
     Drained,
+}
+
+/// How far the removal of a group has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DrainPhase {
+    MovingKeys,
+    Requested,
+    WriteDisabled,
+    Draining,
+    Removing,
+}
+
+impl DrainPhase {
+    /// Returns the value of `drain.phase` in the status.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            DrainPhase::MovingKeys => "MovingKeys",
+            DrainPhase::Requested => "Requested",
+            DrainPhase::WriteDisabled => "WriteDisabled",
+            DrainPhase::Draining => "Draining",
+            DrainPhase::Removing => "Removing",
+        }
+    }
 }
 
 /// Decides whether the group can be removed.
@@ -62,7 +86,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         let remedy = "start the master of every broker group, and let the operator reach their ports for clients; \
                       scaleIn.policy Force skips the whole drain: unread messages stay behind or are deleted";
         let text = "what its consumers have read is not known yet";
-        return drain.until_timeout("ObservationFailed", "WriteDisabled", text, remedy);
+        return drain.until_timeout(WaitReason::ObservationFailed, DrainPhase::WriteDisabled, text, remedy);
     };
 
     if let Some(topic) = observed.order_configured.first() {
@@ -70,22 +94,24 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             "the order configuration of topic {topic} names it, so producers of {topic} send to it; take it out with mqadmin \
              updateOrderConf"
         );
-        return waiting("OrderedTopic", "WriteDisabled", text);
+        return waiting(WaitReason::OrderedTopic, DrainPhase::WriteDisabled, text);
     }
     if !observed.routes_are_read_only {
         let text = "a name server still routes producers to it, or does not respond";
         let remedy = "start name servers that are not ready, and let the operator reach their ports";
-        return drain.until_timeout("Draining", "WriteDisabled", text, remedy);
+        return drain.until_timeout(WaitReason::Draining, DrainPhase::WriteDisabled, text, remedy);
     }
     if observed.remaining > 0 {
         let text = format!("consumers have {} messages to read", observed.remaining);
         return match observed.unread_ordered.first().filter(|_| !drain.is_late()) {
-            Some(topic) => waiting("OrderedTopic", "Draining", unread_ordered(topic, observed)),
-            None => drain.until_timeout("Draining", "Draining", &text, "start them"),
+            Some(topic) => {
+                waiting(WaitReason::OrderedTopic, DrainPhase::Draining, unread_ordered(topic, observed))
+            }
+            None => drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, &text, "start them"),
         };
     }
     if let Some(idle) = observed.idle.iter().find(|idle| !is_ignored(drain, idle.idle_for)) {
-        return waiting("IdleGroup", "Draining", unread_idle(idle));
+        return waiting(WaitReason::IdleGroup, DrainPhase::Draining, unread_idle(idle));
     }
 
     let exclusive = &observed.exclusive;
@@ -99,7 +125,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             names.iter().take(MAX_LISTED_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ")
         );
         let remedy = "the operator's log says why they cannot be created there; create them with mqadmin, or delete them here";
-        return drain.until_timeout("Draining", "Draining", &text, remedy);
+        return drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, &text, remedy);
     }
 
     if is_held_by_retention(observed, drain.retained_messages) {
@@ -108,7 +134,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
              or set scaleIn.retainedMessages to Drop",
             retained_topics(observed)
         );
-        return waiting("RetainedMessages", "Draining", text);
+        return waiting(WaitReason::RetainedMessages, DrainPhase::Draining, text);
     }
 
     if exclusive.dead_letters > 0 {
@@ -117,15 +143,15 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
             exclusive.dead_letters
         );
         let remedy = "the operator's log says why they cannot be moved; correct that, or resend them and delete their topic";
-        return drain.until_timeout("Draining", "Draining", &text, remedy);
+        return drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, &text, remedy);
     }
 
     let passed = elapsed(since, drain.now);
     if passed < drain.min_time {
         let left = (drain.min_time - passed).as_secs() + 1;
         return waiting(
-            "Draining",
-            "Draining",
+            WaitReason::Draining,
+            DrainPhase::Draining,
             format!("everything is read; {left}s more for clients to refresh their routes"),
         );
     }
@@ -136,7 +162,7 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
     // Last, because the steps above write to the log.
     if let Some(text) = &observed.unarchived {
         let remedy = "see gantry archive status; scaleIn.policy Force removes it, and restores then lack those messages";
-        return drain.until_timeout("Draining", "Draining", text, remedy);
+        return drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, text, remedy);
     }
     Progress::Drained
 }
@@ -169,13 +195,18 @@ fn decide_unconfirmed(drain: &Drain) -> Progress {
     );
     if drain.is_unresponsive {
         drain.until_timeout(
-            "ObservationFailed",
-            "Requested",
+            WaitReason::ObservationFailed,
+            DrainPhase::Requested,
             "a broker does not respond to the operator",
             &remedy,
         )
     } else {
-        drain.until_timeout("Draining", "Requested", "its brokers are being made read-only", &remedy)
+        drain.until_timeout(
+            WaitReason::Draining,
+            DrainPhase::Requested,
+            "its brokers are being made read-only",
+            &remedy,
+        )
     }
 }
 
@@ -193,17 +224,17 @@ impl Drain<'_> {
     }
 
     /// Returns a wait for `reason`. After the timeout, its reason is `TimedOut` and its message includes the remedy.
-    fn until_timeout(&self, reason: &'static str, phase: &'static str, text: &str, remedy: &str) -> Progress {
+    fn until_timeout(&self, reason: WaitReason, phase: DrainPhase, text: &str, remedy: &str) -> Progress {
         if self.is_late() {
             let timeout = self.effective_timeout();
-            waiting("TimedOut", phase, format!("{text}, after {}s: {remedy}", timeout.as_secs()))
+            waiting(WaitReason::TimedOut, phase, format!("{text}, after {}s: {remedy}", timeout.as_secs()))
         } else {
             waiting(reason, phase, text.to_owned())
         }
     }
 }
 
-fn waiting(reason: &'static str, phase: &'static str, message: String) -> Progress {
+fn waiting(reason: WaitReason, phase: DrainPhase, message: String) -> Progress {
     Progress::Waiting { reason, phase, message }
 }
 
@@ -274,7 +305,7 @@ mod tests {
 
     fn summary(progress: &Progress) -> (&'static str, &'static str) {
         match progress {
-            Progress::Waiting { reason, phase, .. } => (reason, phase),
+            Progress::Waiting { reason, phase, .. } => (reason.as_str(), phase.as_str()),
             Progress::MovingLossCounts => ("MovingLossCounts", ""),
             Progress::Drained => ("Done", ""),
         }
@@ -386,7 +417,7 @@ mod tests {
         let idle = vec![IdleGroup { reader: ReaderId::MqttSessions, remaining: 3, idle_for }];
         let observed = ObservedDrain { routes_are_read_only: true, idle, ..ObservedDrain::default() };
         let blocked = drain(Observation::Known(&observed), 90);
-        let Progress::Waiting { reason: "IdleGroup", message, .. } = decide(&blocked) else {
+        let Progress::Waiting { reason: WaitReason::IdleGroup, message, .. } = decide(&blocked) else {
             panic!("it waits")
         };
         assert!(

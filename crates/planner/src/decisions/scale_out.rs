@@ -11,7 +11,7 @@ use crate::decisions::outcome::Outcome;
 use crate::desired::Desired;
 use crate::observed::Observation;
 use crate::running::members::ObservedMembers;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::{HIDDEN, READ_ONLY};
 
 /// Whether the group can become active.
@@ -44,7 +44,7 @@ pub(super) fn permission(
         "broker group {group} is read-only for {time}, so that consumers find its queues first \
          (spec.brokers.scaleOut.readOnlyTime){admission}"
     );
-    outcome.waiting.push(Waiting::pending("ScalingOut", message));
+    outcome.waiting.push(Waiting::pending(WaitReason::ScalingOut, message));
     READ_ONLY
 }
 

@@ -5,10 +5,11 @@ use std::time::Duration;
 use manifest::cluster::ScaleInPolicy;
 use manifest::cluster::status::GroupState;
 
-use crate::decisions::scale_in::Progress;
+use crate::decisions::scale_in::{DrainPhase, Progress};
 use crate::desired::Desired;
 use crate::observed::ArchiveReason;
 use crate::records::groups::Records;
+use crate::step::WaitReason;
 
 /// A broker group whose archive is this much older than that of another one was removed from the primary. An idle
 /// master writes to its archive at least every 5 minutes.
@@ -20,8 +21,8 @@ pub(crate) fn drain_standby(desired: &Desired, records: &Records, group: u32) ->
     let reports = |group| desired.responses_of(group).filter_map(|(_, response)| response.archive.as_ref());
     let lag = |group| reports(group).filter_map(|report| report.lag).min();
     let waiting = |message: &str| Progress::Waiting {
-        reason: "Draining",
-        phase: "Draining",
+        reason: WaitReason::Draining,
+        phase: DrainPhase::Draining,
         message: message.to_owned(),
     };
 

@@ -9,14 +9,15 @@ use super::key_moves;
 use super::scale_in::{self, Progress};
 use super::scale_out::has_joined;
 use crate::decisions::outcome::Outcome;
+use crate::decisions::scale_in::DrainPhase;
 use crate::decisions::standby_drain;
 use crate::desired::Desired;
 use crate::observed::Observation;
-use crate::queue_lists::{MOVING_KEYS, affected};
+use crate::queue_lists::affected;
 use crate::records::groups::{self, Records};
 use crate::records::{archive, archived_groups};
 use crate::running::members::{ObservedGroup, ObservedMembers};
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::{READ_ONLY, READ_WRITE};
 
 pub(crate) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcome: &mut Outcome) {
@@ -30,8 +31,8 @@ pub(crate) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         let progress = if protected == Some(index) {
             // The gateway was enabled after the drain had started.
             Progress::Waiting {
-                reason: groups::MQTT_HOME_GROUP,
-                phase: "Draining",
+                reason: WaitReason::MqttHomeGroup,
+                phase: DrainPhase::Draining,
                 message: groups::mqtt_home_refusal(groups::how_to_keep(
                     !brokers.group_indexes.is_empty(),
                     "raise spec.brokers.groups to cancel the drain",
@@ -86,14 +87,15 @@ pub(crate) fn decide_groups(desired: &Desired, members: &ObservedMembers, outcom
         let (reason, message) = match progress {
             Progress::Waiting { reason, message, .. } => (*reason, message.as_str()),
             Progress::MovingLossCounts => (
-                "Draining",
+                WaitReason::Draining,
                 "its counts of lost messages are being moved to another broker group; if that fails, the operator's log says why",
             ),
             Progress::Drained => continue,
         };
 
         let message = format!("broker group {index}: {message}");
-        let blocked = !["Draining", MOVING_KEYS, "ObservationFailed"].contains(&reason);
+        let blocked =
+            ![WaitReason::Draining, WaitReason::MovingKeys, WaitReason::ObservationFailed].contains(&reason);
         outcome.waiting.push(Waiting { reason, message, blocked, field: None });
     }
 }

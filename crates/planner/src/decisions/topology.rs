@@ -19,7 +19,7 @@ use crate::observed::{GroupMaster, StoreState};
 use crate::resources;
 use crate::running::members::{ObservedGroup, ObservedMembers};
 use crate::running::stored_config::{self, expected_store};
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::topology::{GroupTopology, READ_ONLY, READ_WRITE, Topology, VolumeTemplate};
 
 pub(crate) fn decide_topology(
@@ -68,7 +68,7 @@ pub(crate) fn decide_topology(
         let addressed = replicas.max(pods).max(if record.state == GroupState::Removing { 0 } else { wanted });
         if replicas > current.unwrap_or(0) && !has_addresses(desired, index, replicas) {
             let message = format!("services of broker group {index} get their addresses");
-            outcome.waiting.push(Waiting::pending("Creating", message));
+            outcome.waiting.push(Waiting::pending(WaitReason::Creating, message));
             replicas = current.unwrap_or(0);
         }
 
@@ -120,7 +120,7 @@ fn scaled_replicas(
             "broker group {index} scales from {} to {wanted} replicas: {waits}",
             current.unwrap_or(0)
         );
-        outcome.waiting.push(Waiting::pending("ScalingOut", message));
+        outcome.waiting.push(Waiting::pending(WaitReason::ScalingOut, message));
     }
     next
 }
@@ -171,7 +171,7 @@ pub(super) fn stopped_replicas(
             "volume claim {} is being deleted and its messages are lost when its pod stops; copy its data first",
             claim.name
         );
-        outcome.waiting.push(Waiting::blocked("VolumeLost", message));
+        outcome.waiting.push(Waiting::blocked(WaitReason::VolumeLost, message));
         return current;
     }
 
@@ -182,7 +182,7 @@ pub(super) fn stopped_replicas(
     }
 
     let message = format!("broker group {index} stops accepting messages and its slaves catch up");
-    outcome.waiting.push(Waiting::pending("Stopped", message));
+    outcome.waiting.push(Waiting::pending(WaitReason::Stopped, message));
     current
 }
 
@@ -208,7 +208,7 @@ pub(super) fn name_server_topology(
         topology.replicas = if members.has_brokers() { current.unwrap_or(0) } else { 0 };
         topology.listed = full;
     } else if let Some(waits) = waits {
-        outcome.waiting.push(Waiting::pending("ScalingIn", waits));
+        outcome.waiting.push(Waiting::pending(WaitReason::ScalingIn, waits));
     }
 
     topology
@@ -272,9 +272,11 @@ pub(super) fn stores(
         }
 
         let failure = match state {
-            Some(StoreState::VolumeLost) => ("VolumeLost", "its volume is empty although it had a store"),
+            Some(StoreState::VolumeLost) => {
+                (WaitReason::VolumeLost, "its volume is empty although it had a store")
+            }
             Some(StoreState::StoreIdentityMismatch) => {
-                ("StoreIdentityMismatch", "its volume has the store of another broker")
+                (WaitReason::StoreIdentityMismatch, "its volume has the store of another broker")
             }
             _ => continue,
         };

@@ -15,7 +15,7 @@ use crate::labels::{ATTRIBUTES_REQUESTED, CLUSTER_UID, COMMON_METADATA, REQUESTE
 use crate::observed::{ObservedObject, ObservedPvc, ObservedStorageClass};
 use crate::resources::volume_annotations::{common_metadata_record, request};
 use crate::running::members::ObservedGroup;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 use crate::time::elapsed;
 use crate::topology::VolumeTemplate;
 
@@ -109,7 +109,7 @@ pub(crate) fn decide(
             "volumes of storage class {class} cannot grow; set its allowVolumeExpansion, or spec.brokers.storage.size \
              back to what it was"
         );
-        return keep(Some(Waiting::blocked("ExpansionUnsupported", message)));
+        return keep(Some(Waiting::blocked(WaitReason::ExpansionUnsupported, message)));
     }
 
     let is_lower = current.as_ref().is_some_and(|current| self::bytes(current.size.as_deref()) > Some(bytes));
@@ -166,7 +166,7 @@ pub(crate) fn check_change(
     wanted: &VolumeTemplate,
     current: &VolumeTemplate,
     existing: &ExistingVolumes,
-) -> Option<(&'static str, String)> {
+) -> Option<(WaitReason, String)> {
     let conflict = |field, was: &Option<String>, requested: &Option<String>| {
         Some(manifest::volume_conflict(field, was.as_deref(), requested.as_deref())?.to_string())
     };
@@ -176,7 +176,7 @@ pub(crate) fn check_change(
         && existing.bound().any(|claim| !existing.has_class(claim, class))
     {
         let text = conflict("storageClassName", &current.storage_class, &wanted.storage_class)?;
-        return Some(("InvalidSpec", text));
+        return Some((WaitReason::InvalidSpec, text));
     }
 
     let before = bytes(current.size.as_deref())?;
@@ -197,7 +197,7 @@ pub(crate) fn check_change(
             claim.name
         ),
     };
-    Some(("ShrinkRefused", text))
+    Some((WaitReason::ShrinkRefused, text))
 }
 
 /// Whether Kubernetes allows lowering a PVC's request to `bytes`. The request must stay above the volume's capacity.
@@ -380,7 +380,7 @@ mod tests {
         for (name, current, claims, classes, expected) in cases {
             let existing = ExistingVolumes { set: None, claims: claims.iter().collect(), classes };
             let found = decide(&template("10Gi"), current.map(template), &existing, now());
-            let waiting = found.waiting.map_or("", |waiting| waiting.reason);
+            let waiting = found.waiting.map_or("", |waiting| waiting.reason.as_str());
             let size = found.template.size.unwrap();
             assert_eq!((size.as_str(), found.patches.len(), found.recreate_set, waiting), expected, "{name}");
         }

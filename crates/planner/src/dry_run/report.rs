@@ -14,7 +14,7 @@ use crate::names::format_groups;
 use crate::object::{Kind, Object};
 use crate::observed::{Observed, ObservedCluster};
 use crate::queue_lists::affected;
-use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, WINDOW_CLOSED, Waiting};
+use crate::step::{Action, ControllerCommand, Disruption, MIGRATION_EVENT, Step, WaitReason, Waiting};
 use objects::{Change, ObjectChange};
 
 pub mod objects;
@@ -69,19 +69,19 @@ pub struct Wait {
 }
 
 /// Reasons that reject a change, because it cannot complete.
-const REJECTION_REASONS: [&str; 12] = [
-    "InvalidSpec",
-    "UnknownConfigKey",
-    "ForbiddenConfigKey",
-    "UnsupportedVersionJump",
-    "UnknownGroupIndex",
-    "NameCollision",
-    "LastWritableGroup",
-    "MqttHomeGroup",
-    "Refused",
-    "ShrinkRefused",
-    "ExpansionUnsupported",
-    "Blocked",
+const REJECTION_REASONS: [WaitReason; 12] = [
+    WaitReason::InvalidSpec,
+    WaitReason::UnknownConfigKey,
+    WaitReason::ForbiddenConfigKey,
+    WaitReason::UnsupportedVersionJump,
+    WaitReason::UnknownGroupIndex,
+    WaitReason::NameCollision,
+    WaitReason::LastWritableGroup,
+    WaitReason::MqttHomeGroup,
+    WaitReason::Refused,
+    WaitReason::ShrinkRefused,
+    WaitReason::ExpansionUnsupported,
+    WaitReason::Blocked,
 ];
 
 impl Report {
@@ -370,11 +370,11 @@ fn waits(dry_run: &DryRun) -> Vec<Wait> {
         TimelineEntry::Step(_) => None,
     });
     let blocked = recorded.clone().filter(|waiting| waiting.blocked);
-    let window = recorded.filter(|waiting| waiting.reason == WINDOW_CLOSED);
+    let window = recorded.filter(|waiting| waiting.reason == WaitReason::WindowClosed);
 
     let mut waits: Vec<Wait> = Vec::new();
     for waiting in blocked.chain(window).chain(&dry_run.waiting) {
-        let wait = Wait { reason: waiting.reason.to_owned(), message: waiting.message.clone() };
+        let wait = Wait { reason: waiting.reason.to_string(), message: waiting.message.clone() };
         if !REJECTION_REASONS.contains(&waiting.reason) && !waits.contains(&wait) {
             waits.push(wait);
         }

@@ -13,7 +13,7 @@ use crate::desired::Desired;
 use crate::observed::{ArchiveReason, ObservedArchive, ObservedMembership};
 use crate::records::groups::running_groups;
 use crate::records::served::{has_served, restore_time};
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 
 /// How the broker groups of the cluster relate to those of the archive.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -95,7 +95,7 @@ pub(crate) fn forced_removal(desired: &Desired) -> Option<Waiting> {
         || groups.iter().any(|it| is_omitted(desired, *it));
     let text = "the archive gave this cluster broker groups that its manifest lacks, and spec.brokers.scaleIn.policy \
                 Force would remove them with their messages; set Drain, or add them to the manifest";
-    has_surplus.then(|| Waiting::blocked("Refused", text))
+    has_surplus.then(|| Waiting::blocked(WaitReason::Refused, text))
 }
 
 /// Whether the cluster may yet get other broker groups than those that its manifest would create.

@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::{BrokersStatus, GroupState};
 use manifest::cluster::{Brokers, ScaleInPolicy};
 
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 
 pub(crate) const MAX_GROUP_INDEX: u32 = Brokers::MAX_GROUP_INDEX.unsigned_abs();
 
@@ -205,7 +205,7 @@ fn add(input: &Input, mut missing: u32, records: &mut Records, waiting: &mut Vec
         }
         if records.next > MAX_GROUP_INDEX {
             waiting.push(Waiting::blocked(
-                "Blocked",
+                WaitReason::Blocked,
                 format!(
                     "broker groups have numbers up to {MAX_GROUP_INDEX}, and all have been used; lower \
                      spec.brokers.groups"
@@ -230,7 +230,7 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         let text = format!(
             "spec.brokers.scaleIn.policy is Refuse: no broker group is removed; {remedy}, or set Drain"
         );
-        waiting.push(Waiting::blocked("Refused", text));
+        waiting.push(Waiting::blocked(WaitReason::Refused, text));
         return;
     }
 
@@ -256,21 +256,21 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         if !joining && active <= 1 && replacement.is_none() {
             let text = "the last broker group that accepts messages stays; set spec.brokers.groups to 1, \
                         or spec.stopped to true";
-            waiting.push(Waiting::blocked("LastWritableGroup", text));
+            waiting.push(Waiting::blocked(WaitReason::LastWritableGroup, text));
             return;
         }
 
         if input.protected == Some(index) {
             let remedy = how_to_keep(input.listed.is_some(), "take it out of spec.brokers.remove");
             let why = mqtt_home_refusal(remedy);
-            waiting.push(Waiting::blocked(MQTT_HOME_GROUP, format!("broker group {index}: {why}")));
+            waiting.push(Waiting::blocked(WaitReason::MqttHomeGroup, format!("broker group {index}: {why}")));
             continue;
         }
 
         if !joining && let Some(replacement) = replacement {
             let message =
                 format!("broker group {index} is removed once broker group {replacement} has joined");
-            waiting.push(Waiting::pending("ScalingIn", message));
+            waiting.push(Waiting::pending(WaitReason::ScalingIn, message));
             continue;
         }
 
@@ -278,7 +278,7 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
         if !joining && !records.in_state(GroupState::Active).any(stays) {
             let message =
                 format!("broker group {index} is removed once another broker group accepts messages");
-            waiting.push(Waiting::pending("ScalingIn", message));
+            waiting.push(Waiting::pending(WaitReason::ScalingIn, message));
             return;
         }
 
@@ -291,9 +291,6 @@ fn remove_surplus(input: &Input, surplus: u32, records: &mut Records, waiting: &
 pub(crate) fn running_groups(records: &Records) -> impl Iterator<Item = u32> {
     records.groups.iter().filter(|(_, record)| record.state != GroupState::Removing).map(|(index, _)| *index)
 }
-
-/// The wait reason of a removal that would delete the state of enabled gateways.
-pub(crate) const MQTT_HOME_GROUP: &str = "MqttHomeGroup";
 
 /// Explains why the home group is not removed, and how to proceed.
 pub(crate) fn mqtt_home_refusal(remedy: &str) -> String {
@@ -341,7 +338,7 @@ mod tests {
     fn states(input: &Input) -> (Vec<(u32, GroupState)>, u32, Vec<&'static str>) {
         let (records, waiting) = decide(input);
         let groups = records.groups.iter().map(|(index, record)| (*index, record.state)).collect();
-        (groups, records.next, waiting.iter().map(|waiting| waiting.reason).collect())
+        (groups, records.next, waiting.iter().map(|waiting| waiting.reason.as_str()).collect())
     }
 
     fn listing(listed: &[u32], states: &[(u32, GroupState)], next: u32) -> Input<'static> {

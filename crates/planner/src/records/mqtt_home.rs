@@ -15,7 +15,7 @@ use crate::object::Kind;
 use crate::records::groups::running_groups;
 use crate::running::members::{ObservedMembers, child};
 use crate::running::stored_config;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 
 /// The gateway's setting that names the home group.
 pub(crate) const SETTING: &str = "mqttHomeGroup";
@@ -43,7 +43,7 @@ pub(crate) fn wait(desired: &Desired, records: &Records, home: Option<u32>) -> O
         "gateways start when broker group {group} is ready, because it may be the MQTT home group; or name that in \
          spec.gateway.config.{SETTING}"
     );
-    Some(Waiting::pending("Creating", message))
+    Some(Waiting::pending(WaitReason::Creating, message))
 }
 
 /// Rejects a `mqttHomeGroup` in the manifest that names no broker group, or that would abandon the stored state.
@@ -52,7 +52,10 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Option<Wait
     let records = Records::read(&desired.observed.cluster.status.brokers);
     let name = |index| manifest::group_name(desired.validated, index);
     let reject = |why: String| {
-        Some(Waiting::blocked("InvalidSpec", format!("spec.gateway.config.{SETTING}: \"{wanted}\": {why}")))
+        Some(Waiting::blocked(
+            WaitReason::InvalidSpec,
+            format!("spec.gateway.config.{SETTING}: \"{wanted}\": {why}"),
+        ))
     };
 
     let known: BTreeSet<u32> = if records.groups.is_empty() {

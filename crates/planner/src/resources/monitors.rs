@@ -247,15 +247,16 @@ fn fault_alerts<'a>(namespace: &str, brokers: &str, names: &'a [String]) -> Vec<
     let mut alerts = Vec::new();
     alerts.extend(faults::BROKER_FAULTS.iter().zip(names).map(|((reason, severity, summary), name)| Alert {
         name,
-        reason,
+        reason: reason.as_str(),
         severity,
         after: if *severity == "critical" { "0s" } else { "5m" },
         expression: attention(format!("reason=\"{reason}\"")),
         summary,
     }));
 
-    let known =
-        [&faults::BROKER_FAULTS.map(|(reason, ..)| reason)[..], &Warning::ADVISORY].concat().join("|");
+    let known = [&faults::BROKER_FAULTS.map(|(reason, ..)| reason.as_str())[..], &Warning::ADVISORY]
+        .concat()
+        .join("|");
     alerts.push(Alert {
         name: "GantryBrokerFault",
         reason: faults::UNKNOWN,

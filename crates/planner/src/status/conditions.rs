@@ -8,7 +8,7 @@ use crate::running::members::ObservedMembers;
 use crate::status::condition_state::{ConditionState, state};
 use crate::status::is_observed;
 use crate::status::stalled::Cause;
-use crate::step::Waiting;
+use crate::step::{WaitReason, Waiting};
 
 mod accepted;
 mod archived;
@@ -36,7 +36,9 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
     ];
 
     let pending = view.pending_change();
-    all.extend(pending.map(|waiting| ("ChangePending", state("True", waiting.reason, &waiting.message))));
+    all.extend(
+        pending.map(|waiting| ("ChangePending", state("True", waiting.reason.as_str(), &waiting.message))),
+    );
     all.extend(view.zone_redundant().map(|condition| (zones::ZONE_REDUNDANT, condition)));
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
     all.extend(view.secured().map(|condition| ("Secured", condition)));
@@ -81,13 +83,16 @@ pub(super) struct View<'a, 'b> {
 }
 
 impl View<'_, '_> {
-    fn waiting(&self, reasons: &[&str]) -> Option<&Waiting> {
+    fn waiting(&self, reasons: &[WaitReason]) -> Option<&Waiting> {
         self.outcome.waiting.iter().find(|waiting| reasons.contains(&waiting.reason))
     }
 }
 
 fn first_blocking_fault(faults: Vec<Waiting>) -> Option<ConditionState> {
-    faults.into_iter().find(|fault| fault.blocked).map(|fault| state("True", fault.reason, fault.message))
+    faults
+        .into_iter()
+        .find(|fault| fault.blocked)
+        .map(|fault| state("True", fault.reason.as_str(), fault.message))
 }
 
 fn is_leaving(group: &GroupStatus) -> bool {

@@ -16,7 +16,7 @@ use crate::running::deployments::{ObservedDeployment, deployments};
 use crate::running::members::{ObservedGroup, ObservedMembers, ObservedWorkload};
 use crate::running::volumes::VolumeNode;
 use crate::status::condition_state::state;
-use crate::step::{WRITE_FAILED, Waiting};
+use crate::step::{WaitReason, Waiting};
 use crate::time::elapsed;
 
 /// The condition type. Other conditions use it as a reason prefix.
@@ -40,10 +40,10 @@ pub(crate) struct Cause {
 
 /// Returns the first cause, if there is any.
 pub(crate) fn find(desired: &Desired, observed: &ObservedMembers, waiting: &[Waiting]) -> Option<Cause> {
-    if let Some(failure) = waiting.iter().find(|waiting| waiting.reason == WRITE_FAILED) {
+    if let Some(failure) = waiting.iter().find(|waiting| waiting.reason == WaitReason::WriteFailed) {
         return Some(Cause {
-            reason: WRITE_FAILED,
-            detail: WRITE_FAILED.to_owned(),
+            reason: failure.reason.as_str(),
+            detail: failure.reason.to_string(),
             message: failure.message.clone(),
         });
     }
@@ -160,7 +160,7 @@ impl Cause {
 
     /// Returns the cause as a blocking wait, if it is persistent.
     pub(crate) fn waiting(&self, desired: &Desired) -> Option<Waiting> {
-        self.is_persistent(desired).then(|| Waiting::blocked(STUCK, &self.message))
+        self.is_persistent(desired).then(|| Waiting::blocked(WaitReason::Stuck, &self.message))
     }
 
     /// Whether this or another cause has been present for at least [`STUCK_AFTER`].

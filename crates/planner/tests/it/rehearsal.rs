@@ -175,9 +175,15 @@ fn new_groups_get_topics_and_removed_groups_are_drained() {
 fn required_manual_actions_are_reported_at_the_end() {
     let rejected =
         change(&[("brokers.scaleIn", json!({ "policy": "Refuse" }))], &[("brokers.groups", json!(1))]);
-    assert_eq!(rejected.waiting.iter().map(|waiting| waiting.reason).collect::<Vec<_>>(), ["Refused"]);
+    assert_eq!(
+        rejected.waiting.iter().map(|waiting| waiting.reason.as_str()).collect::<Vec<_>>(),
+        ["Refused"]
+    );
     let last = change(&[], &[("brokers.groups", json!(0))]);
-    assert_eq!(last.waiting.iter().map(|waiting| waiting.reason).collect::<Vec<_>>(), ["LastWritableGroup"]);
+    assert_eq!(
+        last.waiting.iter().map(|waiting| waiting.reason.as_str()).collect::<Vec<_>>(),
+        ["LastWritableGroup"]
+    );
 }
 
 #[test]

@@ -5,6 +5,7 @@ use manifest::cluster::Listener;
 use crate::decisions::volumes::ignores_attributes;
 use crate::records::archive::ignored_restore;
 use crate::status::conditions::{ConditionState, View, state};
+use crate::step::WaitReason;
 use crate::topology::VolumeTemplate;
 
 impl View<'_, '_> {
@@ -12,10 +13,10 @@ impl View<'_, '_> {
         let rejections = &self.outcome.rejections;
         if let Some(first) = rejections.first() {
             let texts: Vec<&str> = rejections.iter().map(|rejection| rejection.message.as_str()).collect();
-            return state("False", first.reason, texts.join("; "));
+            return state("False", first.reason.as_str(), texts.join("; "));
         }
-        if let Some(waiting) = self.waiting(&["NameCollision", "InvalidSpec"]) {
-            return state("False", waiting.reason, waiting.message.clone());
+        if let Some(waiting) = self.waiting(&[WaitReason::NameCollision, WaitReason::InvalidSpec]) {
+            return state("False", waiting.reason.as_str(), waiting.message.clone());
         }
 
         match self.without_effect().as_slice() {

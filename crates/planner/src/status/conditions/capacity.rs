@@ -1,32 +1,32 @@
 //! The `ScaleIn` and `StorageResized` conditions: the progress of removing broker groups and of expanding volumes.
 
 use crate::status::conditions::{ConditionState, View, is_leaving, state};
-use crate::step::Action;
+use crate::step::{Action, WaitReason};
 
 impl View<'_, '_> {
     pub(super) fn scale_in(&self) -> Option<ConditionState> {
-        if let Some(waiting) = self.waiting(&["ObservationFailed"]) {
-            return Some(state("Unknown", waiting.reason, waiting.message.clone()));
+        if let Some(waiting) = self.waiting(&[WaitReason::ObservationFailed]) {
+            return Some(state("Unknown", waiting.reason.as_str(), waiting.message.clone()));
         }
 
         let requested = [
-            "Draining",
-            "OrderedTopic",
-            "PlacedTopic",
-            "IdleGroup",
-            "RetainedMessages",
-            "LastWritableGroup",
-            "MqttHomeGroup",
-            "TimedOut",
-            "Refused",
+            WaitReason::Draining,
+            WaitReason::OrderedTopic,
+            WaitReason::PlacedTopic,
+            WaitReason::IdleGroup,
+            WaitReason::RetainedMessages,
+            WaitReason::LastWritableGroup,
+            WaitReason::MqttHomeGroup,
+            WaitReason::TimedOut,
+            WaitReason::Refused,
         ];
         if let Some(waiting) = self.waiting(&requested) {
-            return Some(state("False", waiting.reason, waiting.message.clone()));
+            return Some(state("False", waiting.reason.as_str(), waiting.message.clone()));
         }
         if self.groups.iter().any(is_leaving) {
             // Keys also move without a scale-in.
-            if let Some(waiting) = self.waiting(&["MovingKeys"]) {
-                return Some(state("False", waiting.reason, waiting.message.clone()));
+            if let Some(waiting) = self.waiting(&[WaitReason::MovingKeys]) {
+                return Some(state("False", waiting.reason.as_str(), waiting.message.clone()));
             }
             return Some(state("False", "Draining", "a drained group is removed"));
         }
@@ -36,9 +36,10 @@ impl View<'_, '_> {
     }
 
     pub(super) fn storage_resized(&self) -> ConditionState {
-        let rejection = self.outcome.rejections.iter().find(|rejection| rejection.reason == "ShrinkRefused");
-        if let Some(waiting) = rejection.or_else(|| self.waiting(&["ExpansionUnsupported"])) {
-            return state("False", waiting.reason, waiting.message.clone());
+        let rejection =
+            self.outcome.rejections.iter().find(|rejection| rejection.reason == WaitReason::ShrinkRefused);
+        if let Some(waiting) = rejection.or_else(|| self.waiting(&[WaitReason::ExpansionUnsupported])) {
+            return state("False", waiting.reason.as_str(), waiting.message.clone());
         }
 
         let patches = self.outcome.steps.iter().any(|step| {

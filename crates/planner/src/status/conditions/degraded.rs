@@ -10,11 +10,12 @@ use crate::running::deployments::deployments;
 use crate::running::relays::ObservedRelays;
 use crate::status::conditions::{ConditionState, View, first_blocking_fault, state};
 use crate::status::is_ready;
+use crate::step::WaitReason;
 
 impl View<'_, '_> {
     pub(super) fn degraded(&self) -> ConditionState {
-        if let Some(waiting) = self.waiting(&["StoreIdentityMismatch", "VolumeLost"]) {
-            return state("True", waiting.reason, waiting.message.clone());
+        if let Some(waiting) = self.waiting(&[WaitReason::StoreIdentityMismatch, WaitReason::VolumeLost]) {
+            return state("True", waiting.reason.as_str(), waiting.message.clone());
         }
         if let Some(claim) = self.terminating_claim() {
             let text = format!(
@@ -32,9 +33,11 @@ impl View<'_, '_> {
         }
 
         let cannot_elect = cannot_elect(self.desired, self.observed_members, &self.outcome.raft);
-        if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused", "NodeLost"]))
+        if let Some(waiting) = cannot_elect
+            .as_ref()
+            .or_else(|| self.waiting(&[WaitReason::RequestRefused, WaitReason::NodeLost]))
         {
-            return state("True", waiting.reason, waiting.message.clone());
+            return state("True", waiting.reason.as_str(), waiting.message.clone());
         }
 
         if let Some(unready) = self.unready_broker().or_else(|| self.unready_controller()) {
@@ -52,8 +55,8 @@ impl View<'_, '_> {
             return state("True", "MemberNotReady", text);
         }
 
-        if let Some(waiting) = self.waiting(&["ListenerWithoutAddress"]) {
-            return state("True", waiting.reason, waiting.message.clone());
+        if let Some(waiting) = self.waiting(&[WaitReason::ListenerWithoutAddress]) {
+            return state("True", waiting.reason.as_str(), waiting.message.clone());
         }
 
         for group in self.groups.iter().filter(|group| group.state == GroupState::Active && is_ready(group)) {

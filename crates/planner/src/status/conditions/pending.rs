@@ -3,14 +3,19 @@
 
 use manifest::cluster::status::GroupState;
 
-use crate::decisions::scale_in::Progress;
-use crate::queue_lists::{MOVING_KEYS, PLACED_TOPIC};
+use crate::decisions::scale_in::{DrainPhase, Progress};
 use crate::status::conditions::View;
-use crate::step::{Disruption, NOT_ITS_TURN, WINDOW_CLOSED, Waiting};
+use crate::step::{Disruption, WaitReason, Waiting};
 
-const RESTART_WAITS: [&str; 2] = ["AwaitingApproval", WINDOW_CLOSED];
-const DRAIN_WAITS: [&str; 6] =
-    ["Draining", "IdleGroup", "RetainedMessages", "OrderedTopic", MOVING_KEYS, PLACED_TOPIC];
+const RESTART_WAITS: [WaitReason; 2] = [WaitReason::AwaitingApproval, WaitReason::WindowClosed];
+const DRAIN_WAITS: [WaitReason; 6] = [
+    WaitReason::Draining,
+    WaitReason::IdleGroup,
+    WaitReason::RetainedMessages,
+    WaitReason::OrderedTopic,
+    WaitReason::MovingKeys,
+    WaitReason::PlacedTopic,
+];
 
 impl View<'_, '_> {
     pub(super) fn pending_change(&self) -> Option<&Waiting> {
@@ -20,7 +25,7 @@ impl View<'_, '_> {
     /// Returns the window or approval that all remaining restarts wait for.
     pub(super) fn pending_restart(&self) -> Option<&Waiting> {
         let is_active = self.outcome.rollout.current.is_some()
-            || self.waiting(&["RollingOut", NOT_ITS_TURN]).is_some()
+            || self.waiting(&[WaitReason::RollingOut, WaitReason::NotItsTurn]).is_some()
             || self.outcome.steps.iter().any(|step| step.disruption != Disruption::None);
         self.waiting(&RESTART_WAITS).filter(|_| !is_active)
     }
@@ -29,7 +34,7 @@ impl View<'_, '_> {
     pub(super) fn pending_drain(&self) -> Option<&Waiting> {
         let waits_for_clients = |progress: &Progress| match progress {
             Progress::Waiting { reason, phase, .. } => {
-                ["Draining", MOVING_KEYS].contains(phase) && DRAIN_WAITS.contains(reason)
+                matches!(phase, DrainPhase::Draining | DrainPhase::MovingKeys) && DRAIN_WAITS.contains(reason)
             }
             Progress::MovingLossCounts | Progress::Drained => false,
         };

@@ -2,11 +2,11 @@
 
 use manifest::cluster::status::{GroupState, GroupStatus};
 
-use crate::decisions::relays::SWITCHING_RELAYS;
 use crate::reasons::ROLLOUT_WAITS;
 use crate::running::deployments::deployments;
 use crate::status::conditions::{ConditionState, View, is_leaving, state};
 use crate::status::is_ready;
+use crate::step::WaitReason;
 
 impl View<'_, '_> {
     pub(super) fn progressing(&self) -> ConditionState {
@@ -52,8 +52,8 @@ impl View<'_, '_> {
             return state("True", "ResizingStorage", format!("growing: {}", outcome.resizing.join(", ")));
         }
 
-        if let Some(waiting) = self.waiting(&["ScalingIn", "ScalingOut"]) {
-            return state("True", waiting.reason, waiting.message.clone());
+        if let Some(waiting) = self.waiting(&[WaitReason::ScalingIn, WaitReason::ScalingOut]) {
+            return state("True", waiting.reason.as_str(), waiting.message.clone());
         }
         if let Some(text) = deployments(self.desired)
             .find_map(|deployment| deployment.rollout())
@@ -63,11 +63,11 @@ impl View<'_, '_> {
         }
 
         let is_starting = !known && !self.groups.iter().all(is_ready);
-        if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !is_starting) {
-            return state("True", waiting.reason, waiting.message.clone());
+        if let Some(waiting) = self.waiting(&[WaitReason::Securing]).filter(|_| !is_starting) {
+            return state("True", waiting.reason.as_str(), waiting.message.clone());
         }
 
-        if let Some(waiting) = self.waiting(&[SWITCHING_RELAYS]).filter(|_| !is_starting) {
+        if let Some(waiting) = self.waiting(&[WaitReason::SwitchingRelays]).filter(|_| !is_starting) {
             return state("True", "RollingOut", waiting.message.clone());
         }
 
@@ -82,7 +82,8 @@ impl View<'_, '_> {
         let outcome = self.outcome;
         if let Some(group) = outcome.records.groups.keys().find(|group| self.desired.needs_migration(**group))
         {
-            let waits = self.waiting(&["NoControllerLeader"]).or_else(|| self.waiting(&ROLLOUT_WAITS));
+            let waits =
+                self.waiting(&[WaitReason::NoControllerLeader]).or_else(|| self.waiting(&ROLLOUT_WAITS));
             let waits =
                 waits.map_or("its replicas restart together, when all are ready", |waiting| &waiting.message);
             return Some(state(
@@ -108,15 +109,15 @@ impl View<'_, '_> {
         let group = self.groups.iter().find(|group| is_leaving(group))?;
 
         let waits = self.waiting(&[
-            "Draining",
-            "ObservationFailed",
-            "TimedOut",
-            "IdleGroup",
-            "RetainedMessages",
-            "OrderedTopic",
-            "MovingKeys",
-            "PlacedTopic",
-            "MqttHomeGroup",
+            WaitReason::Draining,
+            WaitReason::ObservationFailed,
+            WaitReason::TimedOut,
+            WaitReason::IdleGroup,
+            WaitReason::RetainedMessages,
+            WaitReason::OrderedTopic,
+            WaitReason::MovingKeys,
+            WaitReason::PlacedTopic,
+            WaitReason::MqttHomeGroup,
         ]);
         let text = waits.map_or_else(
             || format!("broker group {} is being removed", group.index),

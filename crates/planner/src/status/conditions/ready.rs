@@ -3,12 +3,15 @@
 //! A requested pause or stop is true, because Helm and Flux would otherwise wait for it to end, and then roll it back.
 
 use crate::status::conditions::{ConditionState, View, state};
+use crate::step::WaitReason;
 
 impl View<'_, '_> {
     /// Returns the `Ready` condition, with the most important difference from the desired state.
     pub(super) fn ready(&self) -> ConditionState {
         if self.desired.observed.cluster.deleting {
-            let text = self.waiting(&["Deleting"]).map_or("it is being deleted", |waiting| &waiting.message);
+            let text = self
+                .waiting(&[WaitReason::Deleting])
+                .map_or("it is being deleted", |waiting| &waiting.message);
             return state("False", "Deleting", text);
         }
         if self.desired.is_paused() {
@@ -96,7 +99,7 @@ impl View<'_, '_> {
         if let Some(pending) = self.pending_change() {
             return state(
                 "True",
-                pending.reason,
+                pending.reason.as_str(),
                 format!("all servers are in sync, and a change is pending: {}", pending.message),
             );
         }

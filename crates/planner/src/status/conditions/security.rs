@@ -7,14 +7,16 @@ use manifest::cluster::{AclPolicy, ClientAuth, ClusterSpec, Enforcement, Interna
 use super::{ConditionState, View, state};
 use crate::access::{Chain, MEMBER, SERVER};
 use crate::desired::Desired;
+use crate::step::WaitReason;
 
-const SECRET_REASONS: [&str; 2] = ["SecretMissing", "SecretUnusable"];
+const SECRET_REASONS: [WaitReason; 2] = [WaitReason::SecretMissing, WaitReason::SecretUnusable];
 
 impl View<'_, '_> {
     pub(super) fn secured(&self) -> Option<ConditionState> {
         let gaps = gaps(self.desired.spec())?;
-        if let Some(waiting) = self.waiting(&SECRET_REASONS).or_else(|| self.waiting(&["Securing"])) {
-            return Some(state("False", waiting.reason, waiting.message.clone()));
+        if let Some(waiting) = self.waiting(&SECRET_REASONS).or_else(|| self.waiting(&[WaitReason::Securing]))
+        {
+            return Some(state("False", waiting.reason.as_str(), waiting.message.clone()));
         }
 
         let modes = crate::decisions::access::wanted(self.desired.spec());
@@ -35,7 +37,7 @@ impl View<'_, '_> {
         let mut of_secrets =
             self.outcome.waiting.iter().filter(|waiting| SECRET_REASONS.contains(&waiting.reason));
         if let Some(waiting) = of_secrets.find(|waiting| waiting.field.as_deref().is_some_and(is_tls)) {
-            return Some(state("False", waiting.reason, waiting.message.clone()));
+            return Some(state("False", waiting.reason.as_str(), waiting.message.clone()));
         }
 
         let Some((name, first)) = chains(desired).min_by_key(|(_, chain)| chain.until) else {

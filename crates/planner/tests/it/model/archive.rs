@@ -425,7 +425,7 @@ fn malformed_promotion_is_reported() {
     let mut world = standby(&spec(), 2);
     world.cluster.annotations.insert(PROMOTE.to_owned(), "yes,7=x,0=a\nb".to_owned());
     settle(&mut world);
-    let reasons: Vec<&str> = world.waiting.iter().map(|waiting| waiting.reason).collect();
+    let reasons: Vec<&str> = world.waiting.iter().map(|waiting| waiting.reason.as_str()).collect();
     assert_eq!((reasons, values(&world, "archiveDisplace")), (vec!["RequestRefused"; 3], vec![]));
 }
 

@@ -364,7 +364,10 @@ fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_on
         scenario.member(2).warnings = warnings(format!("this; {}", "long ".repeat(300)));
         let plan = scenario.plan();
         let events = plan.waiting.iter().filter(|waiting| waiting.needs_event());
-        assert_eq!(Vec::from_iter(events.map(|event| (event.reason, event.blocked))), Vec::from_iter(event));
+        assert_eq!(
+            Vec::from_iter(events.map(|event| (event.reason.as_str(), event.blocked))),
+            Vec::from_iter(event)
+        );
         assert_eq!(scenario.reason("Degraded"), condition);
         // The API server rejects a status with a longer text.
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);

@@ -315,7 +315,7 @@ fn name_server_rollout_starts_only_in_a_window_and_continues_after_it() {
     run(&mut world, 20);
     assert_eq!(restarts(&world), Vec::<String>::new());
     let (status, waiting) = (world.live_plan().status, world.live_plan().waiting);
-    assert!(waiting.iter().any(|waiting| waiting.reason == "WindowClosed"), "{waiting:?}");
+    assert!(waiting.iter().any(|waiting| waiting.reason.as_str() == "WindowClosed"), "{waiting:?}");
     assert_eq!(status.rollout.and_then(|rollout| rollout.current), None);
     // A crashing pod is restarted outside the window, because the new version may fix it.
     let broken = world.pods.get_mut("mq-namesrv-2").unwrap();
@@ -478,7 +478,7 @@ fn drain_of_a_group_without_a_master_times_out_and_can_be_forced() {
     world.now = Timestamp::from_second(world.now.as_second() + 600).unwrap();
     let plan = world.live_plan();
     assert_eq!(condition_of(&plan.status, "ScaleIn"), "False TimedOut");
-    let timed_out = plan.waiting.iter().find(|waiting| waiting.reason == "TimedOut").unwrap();
+    let timed_out = plan.waiting.iter().find(|waiting| waiting.reason.as_str() == "TimedOut").unwrap();
     assert!(timed_out.blocked && timed_out.message.contains("mq-broker-1-0"), "{timed_out:?}");
     world.manifest = manifest::load(&one.replace("scaleIn: {", "scaleIn: { policy: Force,")).unwrap();
     settle(&mut world);
@@ -927,11 +927,11 @@ fn stuck_cluster_reports_the_root_cause_after_a_minute() {
     run(&mut world, 1);
     let first = ["Stuck", "Ready", "Progressing"].map(|kind| condition(&world, kind));
     assert_eq!(first, ["False NoVolume", "False Creating", "True Creating"]);
-    assert!(!world.waiting.iter().any(|waiting| waiting.reason == "Stuck"));
+    assert!(!world.waiting.iter().any(|waiting| waiting.reason.as_str() == "Stuck"));
     run(&mut world, 20);
     let then = ["Stuck", "Ready", "Progressing"].map(|kind| condition(&world, kind));
     assert_eq!(then, ["True NoVolume", "False Stuck:NoStorageClass", "True Stuck:NoStorageClass"]);
-    let applied = world.waiting.iter().find(|waiting| waiting.reason == "Stuck").unwrap();
+    let applied = world.waiting.iter().find(|waiting| waiting.reason.as_str() == "Stuck").unwrap();
     assert!(
         applied.blocked && applied.message.contains("storage class fsat, which does not exist"),
         "{applied:?}"
@@ -990,7 +990,7 @@ fn protected_cluster_is_still_reconciled_after_deletion() {
     assert_eq!(world.pods.len(), 6);
     let plan = world.live_plan();
     assert_eq!(reason(&plan, "Ready"), "Deleting");
-    assert!(plan.waiting.iter().any(|waiting| waiting.blocked && waiting.reason == "Deleting"));
+    assert!(plan.waiting.iter().any(|waiting| waiting.blocked && waiting.reason.as_str() == "Deleting"));
     let paused = protected.replace("version:", "paused: true\n  version:");
     world.objects.remove(&service);
     world.manifest = manifest::load(&paused).unwrap();
@@ -1320,7 +1320,7 @@ fn listener_without_an_address_is_reported_with_a_remedy() {
     }
     let plan = status_of(&node_port, nodes(Some("198.51.100.7")));
     assert!(
-        !plan.waiting.iter().any(|waiting| waiting.reason == "ListenerWithoutAddress"),
+        !plan.waiting.iter().any(|waiting| waiting.reason.as_str() == "ListenerWithoutAddress"),
         "{:?}",
         plan.waiting
     );
@@ -1335,7 +1335,7 @@ fn pending_load_balancer_is_reported_as_blocked_only_after_a_grace_period() {
     run(&mut world, 15);
     let waits = |world: &World| {
         let waits = world.live_plan().waiting.into_iter();
-        let of_listener = waits.filter(|waiting| waiting.reason == "ListenerWithoutAddress");
+        let of_listener = waits.filter(|waiting| waiting.reason.as_str() == "ListenerWithoutAddress");
         of_listener.map(|waiting| waiting.blocked).collect::<Vec<_>>()
     };
     assert_eq!(waits(&world), [false]);

@@ -249,7 +249,7 @@ spec:
             }
             if let Some(entry) = requested(REPLACE) {
                 // A volume with the wrong store is emptied before its replacement is requested.
-                if waiting.reason == "StoreIdentityMismatch" {
+                if waiting.reason.as_str() == "StoreIdentityMismatch" {
                     if !self.swapped.is_empty() {
                         continue;
                     }

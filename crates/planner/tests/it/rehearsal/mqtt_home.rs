@@ -254,6 +254,6 @@ fn home_group_is_a_listed_one_and_stays_when_the_list_omits_it() {
 
     let omitted = apply(&enabled, &listing([3, 4]));
     assert_home_is(&omitted.after, "mq-broker-2");
-    let blocked = omitted.waiting.iter().find(|waiting| waiting.reason == "MqttHomeGroup").unwrap();
+    let blocked = omitted.waiting.iter().find(|waiting| waiting.reason.as_str() == "MqttHomeGroup").unwrap();
     assert!(blocked.message.contains("list it in spec.brokers.groupIndexes again"), "{blocked:?}");
 }

@@ -123,7 +123,7 @@ fn restored_broker_group_is_not_removed_without_a_drain() {
     let mut world = restoring(&spec);
     promote(&mut world);
     assert_eq!(world.groups(), [0, 1, 2]);
-    assert_eq!(Vec::from_iter(world.waiting.iter().map(|waiting| waiting.reason)), ["Refused"]);
+    assert_eq!(Vec::from_iter(world.waiting.iter().map(|waiting| waiting.reason.as_str())), ["Refused"]);
 
     spec["brokers"]["scaleIn"] = json!({ "policy": "Drain" });
     edit(&mut world, &spec);
