@@ -5,8 +5,8 @@
 //! | Floor | Knows about | State |
 //! |---|---|---|
 //! | [`server`] | everything: it builds the parts, routes requests to them and starts their tasks | [`Broker`] |
-//! | [`cluster`] | other servers, the archive, and what a change of role does | one context per subsystem |
-//! | [`messaging`] | one kind of message or delivery in each subsystem | one context per subsystem |
+//! | [`cluster`] | other servers, the archive, and what a change of role does | a context, or a lower state |
+//! | [`messaging`] | one kind of message or delivery in each subsystem | a context, or a lower state |
 //! | [`catalog`] | topics, groups, offsets, clients and users | [`catalog::state::Catalog`] |
 //! | [`log`] | appending and reading records, and the current role | [`log::replica::Replica`] |
 //! | [`base`] | settings, errors, limits and the clock | |

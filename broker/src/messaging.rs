@@ -1,5 +1,4 @@
-//! The kinds of messages and of delivery. A subsystem takes its own context or a lower state, never all subsystems. From
-//! the top:
+//! The kinds of messages and of delivery. A subsystem takes its own context or a lower state. From the top:
 //!
 //! | Module | Purpose |
 //! |---|---|

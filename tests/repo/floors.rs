@@ -85,6 +85,8 @@ fn finds_every_form_of_import_in_production_code() {
         ("use crate::d; fn f() { d::e::f() }", &["d", "d::e"]),
         ("#[cfg(test)]\nmod tests;\nuse crate::d::D;", &["d"]),
         ("#[cfg(test)]\npub(super) mod tests {\n    use crate::d::D;\n}", &[]),
+        ("mod tests {\n    use crate::a::A;\n}\nuse crate::d::D;", &["d"]),
+        ("fn f() { g(\"file:///x\", crate::d::D) }", &["d"]),
         ("mod c; use other::d::D; pub(in crate::a) struct B; // crate::d", &[]),
     ];
     for &(code, expected) in cases {
@@ -277,12 +279,17 @@ fn used_paths<'a>(tokens: &[&'a str]) -> Vec<Vec<&'a str>> {
     paths
 }
 
-/// Splits the code before a file's test module into words, `::` and other single characters, without comments.
+/// Splits the code outside a file's test module into words, `::` and other single characters, without comments.
 fn tokens(text: &str) -> Vec<&str> {
-    let code = text.split("mod tests {").next().unwrap();
+    let (before, tests) = text.split_once("mod tests {").unwrap_or((text, ""));
+    let after = tests.lines().skip_while(|line| *line != "}");
+
     let mut tokens = Vec::new();
-    for line in code.lines() {
-        let mut rest = line.split("//").next().unwrap().trim_start();
+    for line in before.lines().chain(after) {
+        // The slashes of a URL begin no comment.
+        let comment =
+            line.match_indices("//").map(|(at, _)| at).find(|at| !line[..*at].ends_with([':', '/']));
+        let mut rest = line[..comment.unwrap_or(line.len())].trim_start();
         while let Some(first) = rest.chars().next() {
             let word = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
             let length = if rest.starts_with("::") { 2 } else { word.max(first.len_utf8()) };

@@ -39,7 +39,7 @@ struct Line<K, V> {
     c: Option<u32>,
 }
 
-/// Reason why a table cannot be loaded.
+/// Reason why a table, or another file that a broker needs at startup, cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// Disk I/O failed.

@@ -1,7 +1,6 @@
 //! Charges the work that a request causes to its user's quotas. The request itself is charged by its connection.
 
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use access::Rate;
 

@@ -59,7 +59,7 @@ pub struct WakeHandle {
     /// Connection id, or 0 for a background task.
     pub connection: u64,
     /// Id of the request within its connection.
-    pub token: u64,
+    pub id: u64,
     target: WakeTarget,
 }
 
@@ -71,8 +71,8 @@ enum WakeTarget {
 
 impl WakeHandle {
     /// Creates a handle for a request on the connection that owns `mailbox`.
-    pub fn new(connection: u64, token: u64, mailbox: Arc<Mailbox>) -> WakeHandle {
-        WakeHandle { connection, token, target: WakeTarget::Connection(mailbox) }
+    pub fn new(connection: u64, id: u64, mailbox: Arc<Mailbox>) -> WakeHandle {
+        WakeHandle { connection, id, target: WakeTarget::Connection(mailbox) }
     }
 
     /// Creates a handle for a background task.
@@ -81,20 +81,20 @@ impl WakeHandle {
         // Connection ids start at 1.
         WakeHandle {
             connection: 0,
-            token: NEXT.fetch_add(1, Ordering::Relaxed),
+            id: NEXT.fetch_add(1, Ordering::Relaxed),
             target: WakeTarget::Task(notify),
         }
     }
 
-    /// Returns the connection and the token, which together identify the waiter.
+    /// Returns the connection and the id, which together identify the waiter.
     pub fn key(&self) -> (u64, u64) {
-        (self.connection, self.token)
+        (self.connection, self.id)
     }
 
     /// Schedules a poll of the request. One call is enough: a request that keeps waiting registers a new handle.
     pub fn wake(&self) {
         match &self.target {
-            WakeTarget::Connection(mailbox) => Wake::Request(self.token).send(mailbox),
+            WakeTarget::Connection(mailbox) => Wake::Request(self.id).send(mailbox),
             WakeTarget::Task(notify) => notify.notify_one(),
         }
     }

@@ -1,4 +1,4 @@
-//! Changes of topics, groups and consumer offsets: checked against the limits, persisted and replicated to slaves.
+//! Changes of topics, groups, request modes and consumer offsets: checked, persisted and replicated to slaves.
 //! Deletions and offset resets also affect POP and lite topics, so they are in
 //! [`crate::messaging::consumption::cascade`].
 
@@ -7,18 +7,15 @@ use std::sync::Arc;
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
-use protocol::names::HIDDEN_TOPICS;
-use protocol::names::RETRY_PREFIX;
+use protocol::names::{HIDDEN_TOPICS, RETRY_PREFIX};
 
 use super::state::Catalog;
-use crate::base::clock::blocking;
-use crate::base::clock::now_ms;
+use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::base::offsets;
 use crate::catalog::limits;
 use crate::catalog::metadata::Change as MetadataChange;
-use crate::catalog::tables::groups;
-use crate::catalog::tables::topics;
+use crate::catalog::tables::{groups, topics};
 
 /// Maximum topics or groups per disk write. Bounds how long a large request blocks other changes.
 pub(crate) const MAX_BATCH: usize = 256;

@@ -8,8 +8,7 @@ use protocol::message::{self, BLANK_HEAD, Decoded};
 use protocol::names::METADATA_TOPIC;
 use replication::FollowedLog;
 use replication::epochs::History;
-use store::set_aside;
-use store::{AppendError, AppendLogError};
+use store::{AppendError, AppendLogError, set_aside};
 use tokio::sync::watch;
 
 use crate::base::clock::blocking;

@@ -5,8 +5,7 @@
 mod peers;
 
 use std::io;
-use std::ops::Deref;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

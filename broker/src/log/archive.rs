@@ -8,18 +8,17 @@ pub mod lease;
 mod record;
 
 use std::io;
-use std::sync::Arc;
-use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, LazyLock};
 
 use archive::claim::Record;
 pub use archive::roles::View;
 use store::Store;
-use tokio::runtime::Handle;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
+use crate::base::runtime;
 use crate::base::settings::archive::ArchiveSettings;
 use crate::base::settings::config::Config;
 use crate::log::archive::fetches::Fetches;
@@ -97,11 +96,8 @@ impl ArchiveState {
     /// Returns the archive's threads. They start with the first call.
     pub fn runtime(&self) -> &'static Handle {
         static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
-            let runtime = crate::base::runtime::builder()
-                .worker_threads(THREADS)
-                .thread_name("archive")
-                .enable_all()
-                .build();
+            let runtime =
+                runtime::builder().worker_threads(THREADS).thread_name("archive").enable_all().build();
             runtime.expect("a process that cannot start a thread cannot continue")
         });
         RUNTIME.handle()

@@ -1,4 +1,5 @@
-//! Connections to the masters of the other broker groups of this cluster, as the name servers list them.
+//! Connections to the masters of the other broker groups of this cluster, as the name servers list them, and the options
+//! for connections to another cluster.
 
 use std::collections::BTreeMap;
 

@@ -33,7 +33,7 @@ use crate::log::role::link::SlaveLink;
 use crate::log::role::local_offsets::LocalOffsets;
 use crate::log::role::{RoleState, TargetRole, slave_id};
 
-/// The store, role and settings of one broker in a broker group.
+/// The store, role, settings and credentials of one broker in a broker group.
 pub struct Replica {
     /// Settings as read at startup.
     pub config: Config,

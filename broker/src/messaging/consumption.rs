@@ -19,8 +19,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use super::lite::Lite;
-use super::pop::Pop;
-use super::pop::PopContext;
+use super::pop::{Pop, PopContext};
 use crate::catalog::state::Catalog;
 
 /// All that the upkeep of consumer groups may use. Dereferences to the catalog.

@@ -110,7 +110,7 @@ impl Subsystems {
     }
 
     /// Writes the final checkpoints, and makes all later writes of this role generation fail.
-    pub fn end_writes(&self) {
+    pub(crate) fn end_writes(&self) {
         blocking(|| {
             self.delays.end_generation(self);
             self.timers.end_generation(self);

@@ -14,8 +14,7 @@ use crate::base::budget::{Budget, Reservation};
 use crate::base::error::ResponseError;
 use crate::base::tenant::Tenant;
 use crate::base::wake::WakeHandle;
-use crate::messaging::response::HandlerResult;
-use crate::messaging::response::LongPoll;
+use crate::messaging::response::{HandlerResult, LongPoll};
 
 /// Time that a client has to respond, as in Java.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,7 +47,7 @@ struct InFlightRequest {
 
 /// Handle to await a client's response. Dropping it abandons the request.
 pub struct RelayedRequest {
-    relay: Arc<ClientCalls>,
+    calls: Arc<ClientCalls>,
     opaque: i32,
     /// Description of the client, for error messages.
     client: String,
@@ -88,7 +87,7 @@ impl ClientCalls {
             opaque,
             InFlightRequest { client: connection, place, memory, ..InFlightRequest::default() },
         );
-        Ok(RelayedRequest { relay: self.clone(), opaque, client })
+        Ok(RelayedRequest { calls: self.clone(), opaque, client })
     }
 
     /// Handles a client's response. Ignores it if no request is waiting for it.
@@ -168,17 +167,17 @@ impl RelayedRequest {
 
     /// Sets the handle to wake when the client responds. Returns whether the call is still registered.
     pub(super) fn set_waker(&self, waker: Option<WakeHandle>) -> bool {
-        self.relay.with(self.opaque, |in_flight| in_flight.waker = waker).is_some()
+        self.calls.with(self.opaque, |in_flight| in_flight.waker = waker).is_some()
     }
 
     pub(super) fn take(&self) -> Option<Result<Vec<u8>, ResponseError>> {
-        self.relay.with(self.opaque, |in_flight| in_flight.response.take())?
+        self.calls.with(self.opaque, |in_flight| in_flight.response.take())?
     }
 }
 
 impl Drop for RelayedRequest {
     fn drop(&mut self) {
-        self.relay.inner.lock().in_flight.remove(&self.opaque);
+        self.calls.inner.lock().in_flight.remove(&self.opaque);
     }
 }
 

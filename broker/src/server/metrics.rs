@@ -59,7 +59,7 @@ use crate::catalog::stats::ConsumeCounts;
 use crate::log::role::Role;
 use crate::log::role::failover::Failover;
 use crate::log::role::link::{SlaveLink, lag_time};
-use crate::messaging::{pop, timer};
+use crate::messaging::{lite, mqtt, pop, timer};
 use crate::server::broker::Broker;
 
 /// Maximum number of consumer groups with their own series. Groups with the most dead letters, then the most retries,
@@ -110,8 +110,8 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     register_deliveries(&as_master, broker);
     register_pop(&as_master, broker);
     register_timers(&as_master, broker);
-    crate::messaging::lite::metrics::register(&as_master, &broker.lite_context);
-    crate::messaging::mqtt::metrics::register(&as_master, &broker.mqtt_context);
+    lite::metrics::register(&as_master, &broker.lite_context);
+    mqtt::metrics::register(&as_master, &broker.mqtt_context);
 
     let as_slave = in_role(|role| matches!(role, Role::Slave(_)));
     register_slave(&as_slave, broker, broker.role.link());

@@ -33,7 +33,7 @@ use crate::cluster::archive::{handover, standby};
 use crate::cluster::identity::Identity;
 use crate::cluster::repair;
 use crate::cluster::role::{controller_mode, reconcile};
-use crate::messaging::retention;
+use crate::messaging::{retention, takeover};
 use crate::server::broker::Broker;
 use crate::server::lifecycle::live_watch::LiveWatch;
 use crate::server::lifecycle::{Member, Persistence};
@@ -267,7 +267,7 @@ impl Process {
 /// Blocks on disk I/O.
 fn prepare_role(broker: &Broker) -> Result<Option<String>, RunError> {
     replay::recover(broker).map_err(RunError::Recover)?;
-    crate::messaging::takeover::run(broker).map_err(RunError::Takeover)?;
+    takeover::run(broker).map_err(RunError::Takeover)?;
     controller_mode::prepare(&broker.role_context).map_err(RunError::Start)?;
 
     if !broker.role.is_master() {

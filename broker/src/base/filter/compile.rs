@@ -3,8 +3,7 @@
 
 use super::evaluate::{Condition, Operand, Value, compare};
 use super::parse::{Expr, FilterError, Kind, parse};
-use crate::base::filter::evaluate::MAX_NAMES;
-use crate::base::filter::evaluate::Program;
+use crate::base::filter::evaluate::{MAX_NAMES, Program};
 
 impl Program {
     /// Parses and validates an expression.

@@ -11,12 +11,13 @@ use daemon::startup::cpus_up_to;
 use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
 use replication::MasterConfig;
-use settings::broker as key;
 use settings::{
-    Binding, ConfigErrors, Custom, Parsed, Reader, Setting, Text, UnknownKey, config_struct, unprinted,
+    Binding, ConfigErrors, Custom, Parsed, Reader, Setting, Text, UnknownKey, broker as key, config_struct,
+    unprinted,
 };
 use store::StoreConfig;
 
+use crate::base::clock;
 use crate::base::settings::delay_levels::DelayLevels;
 use crate::base::settings::live_values::{LiveSettings, is_address};
 use crate::base::settings::pop::PopConfig;
@@ -238,7 +239,7 @@ impl Config {
             flush_interval: self.live.flush_interval,
             space_bytes: Some(self.space_bytes).filter(|bytes| *bytes > 0),
             retention: self.live.retention(&self.delete_when),
-            clock: crate::base::clock::now_ms,
+            clock: clock::now_ms,
             ..StoreConfig::new(&self.store_dir)
         }
     }

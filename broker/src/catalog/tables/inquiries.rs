@@ -102,11 +102,11 @@ impl Inquiry {
 
     /// Adds a handle for [`Inquiry::complete`] to wake.
     pub fn register(&self, waker: WakeHandle) {
-        self.waiters.lock().insert(waker.token, waker);
+        self.waiters.lock().insert(waker.id, waker);
     }
 
     /// Removes a handle.
     pub fn unregister(&self, waker: &WakeHandle) {
-        self.waiters.lock().remove(&waker.token);
+        self.waiters.lock().remove(&waker.id);
     }
 }

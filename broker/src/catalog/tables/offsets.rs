@@ -14,8 +14,7 @@ use protocol::bodies::data_version::DataVersion;
 
 use crate::base::clock::now_ms;
 use crate::base::journal::{Journal, LoadError};
-use crate::base::offsets::Queues;
-use crate::base::offsets::key;
+use crate::base::offsets::{Queues, key};
 use crate::base::share::Share;
 use crate::catalog::tables::resets::Resets;
 use crate::catalog::tables::subscriptions::Subscriptions;

@@ -11,8 +11,7 @@ use archive::roles::{Host, Saved, Settings, View, Work};
 use archive::{Archive, Location, Result};
 use store::Epoch;
 
-use super::ArchiveContext;
-use super::ended_claims;
+use super::{ArchiveContext, ended_claims};
 use crate::base::clock::{blocking, now_ms};
 
 impl Host for ArchiveContext {

@@ -20,8 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
-use super::ArchiveContext;
-use super::{handover, needed, tables};
+use super::{ArchiveContext, handover, needed, tables};
 use crate::base::clock::{blocking, now_ms};
 use crate::messaging::reads::archive_retention;
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use daemon::metrics::Metrics;
 use protocol::bodies::archive::ArchiveRole;
 
-use super::ArchiveContext;
-use super::status;
+use super::{ArchiveContext, status};
 
 /// Adds the metrics.
 pub fn register(metrics: &Metrics, context: &Arc<ArchiveContext>) {

@@ -11,8 +11,7 @@ use protocol::names::METADATA_TOPIC;
 use store::set_aside::Kind;
 use store::{QueueStarts, Store};
 
-use super::ArchiveContext;
-use super::tables;
+use super::{ArchiveContext, tables};
 use crate::base::clock::blocking;
 use crate::catalog::metadata::{self, Change};
 use crate::cluster::followed_log;

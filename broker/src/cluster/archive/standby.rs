@@ -11,8 +11,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::ArchiveContext;
-use super::status;
+use super::{ArchiveContext, status};
 
 /// Returns whether the broker must call [`follow`] before it serves.
 pub async fn is_needed(context: &Arc<ArchiveContext>) -> bool {

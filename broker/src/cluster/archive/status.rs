@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use archive::Error;
 use archive::roles::Host;
 use archive::roles::activity::Activity;
 use archive::state::Ownership;
-use archive::{assessment, keys, membership};
+use archive::{Error, assessment, keys, membership};
 use protocol::bodies::archive::{ArchiveReason, ArchiveRole, ArchiveStatus};
 use tokio::time::Instant;
 

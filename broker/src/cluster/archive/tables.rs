@@ -10,13 +10,13 @@ use protocol::names::{METADATA_GROUP, METADATA_TOPIC, SYSTEM_GROUPS};
 use protocol::signature::Secret;
 use tracing::{info, warn};
 
-use super::ArchiveContext;
-use super::needed;
+use super::{ArchiveContext, needed};
 use crate::base::clock::now_ms;
 use crate::base::offsets;
 use crate::catalog::metadata::Change;
 use crate::catalog::replay;
 use crate::cluster::table_sync::{decide_difference, drop_deleted};
+use crate::log::replica::Replica;
 use crate::messaging::reads::archive_retention;
 
 /// How long running consumers may take to find a restored cluster. A restart would forget their pending resets, so it
@@ -61,8 +61,8 @@ pub(super) fn snapshot(context: &ArchiveContext, is_encrypted: bool) -> (Snapsho
 }
 
 /// Returns the secret with which passwords are sealed now.
-pub(super) fn sealing_secret(context: &ArchiveContext) -> Option<String> {
-    context.access.keys().first_secret().map(|secret| secret.expose().to_owned())
+pub(super) fn sealing_secret(replica: &Replica) -> Option<String> {
+    replica.access.keys().first_secret().map(|secret| secret.expose().to_owned())
 }
 
 /// Replaces the tables with those of a snapshot, and applies the changes that the log has after it. Blocks on disk I/O.
@@ -123,8 +123,8 @@ fn install_deletions(
 }
 
 /// Returns whether the log comes from an archive that may lack its end, and no master has continued it yet.
-pub fn is_just_restored(context: &ArchiveContext, log_end: u64) -> bool {
-    context.archive.record.get().restored_end == Some(log_end)
+pub fn is_just_restored(replica: &Replica, log_end: u64) -> bool {
+    replica.archive.record.get().restored_end == Some(log_end)
 }
 
 /// On the first master after a restore, moves running consumers back to the restored offsets. They may be ahead of the

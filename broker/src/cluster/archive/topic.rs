@@ -40,7 +40,9 @@ use crate::base::error::{ResponseError, append_error};
 use crate::catalog::tables::topics::check_name;
 use crate::log::archive::View;
 use crate::log::writes::append::append;
+use crate::log::writes::checks;
 use crate::log::writes::copy::copy_to;
+use crate::messaging::mqtt;
 
 /// Maximum jobs that run at once.
 const MAX_RUNNING: usize = 4;
@@ -153,10 +155,7 @@ fn check(context: &ArchiveContext, order: &Order, step: &str) -> Result<(), Resp
         }
     }
     // A topic is unreadable while it is restored, so subscribers would skip what MQTT clients publish meanwhile.
-    if order.target == DEFAULT_TOPIC
-        && !order.is_stranded
-        && crate::messaging::mqtt::journal::exists(&context.store)
-    {
+    if order.target == DEFAULT_TOPIC && !order.is_stranded && mqtt::journal::exists(&context.store) {
         return Err(rejected(format!(
             "topic {DEFAULT_TOPIC} stores new MQTT messages, so it cannot be replaced; restore with --as NEW"
         )));
@@ -271,7 +270,7 @@ impl Job {
     fn store(&self, context: &ArchiveContext, batch: &mut Batch) -> Result<(), Failure> {
         batch.set_role_generation(self.order.generation);
         if !batch.is_empty() {
-            crate::log::writes::checks::check_role(context)?;
+            checks::check_role(context)?;
             let appended = blocking(|| append(context, batch, Instant::now()));
             if appended.stored < batch.len() {
                 return Err(append_error(appended.failure.as_ref()).into());

@@ -7,7 +7,7 @@ use access::AccessDenied;
 
 use crate::catalog::state::Catalog;
 
-/// Returns `None` if the address is rejected. Otherwise the future resolves if a peer that connected before ACLs were
+/// Admits or rejects a slave's address. The future of an admitted one resolves if a peer that connected before ACLs were
 /// enforced turns out not to be a member.
 pub fn admit_slave(catalog: &Arc<Catalog>, from: IpAddr) -> Option<impl Future<Output = ()> + use<>> {
     let catalog = catalog.clone();

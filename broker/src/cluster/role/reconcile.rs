@@ -11,6 +11,7 @@ use tracing::warn;
 
 use super::RoleContext;
 use crate::catalog::tables::topics::read_write_topic;
+use crate::messaging::mqtt;
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
 /// running consumers continue from the stored offsets, and MQTT sessions from that end. Blocks on disk I/O.
@@ -28,7 +29,7 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
     // The stored offsets lag behind running consumers, so these can be past the end of the log even if none was clamped.
     let may_lack_tail =
         context.may_lack_tail.swap(false, Ordering::SeqCst) || clamped > 0 || is_lossy_election(context);
-    let is_restored = crate::cluster::archive::tables::is_just_restored(&context.archive_context, log_end);
+    let is_restored = crate::cluster::archive::tables::is_just_restored(context, log_end);
     context.mqtt.truncations.begin_generation(context, (may_lack_tail || is_restored).then_some(log_end));
 
     crate::cluster::archive::tables::reset_consumers_after_restore(&context.archive_context, log_end);
@@ -92,7 +93,7 @@ fn restore_topics(context: &RoleContext) {
         let queues = (last_queue as i32 + 1).max(context.config.default_queues.min(4));
         warn!(topic = &*topic, queues, "topic has messages but no configuration; recreating it");
         let mut config = read_write_topic(&*topic, queues);
-        if *topic == *DEFAULT_TOPIC && crate::messaging::mqtt::journal::exists(&context.store) {
+        if *topic == *DEFAULT_TOPIC && mqtt::journal::exists(&context.store) {
             config.perm = perm::READ;
         }
         if let Err(error) = context.put_topic(config) {

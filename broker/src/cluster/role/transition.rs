@@ -17,10 +17,9 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
-use super::RoleContext;
 use super::admission::admit_slave;
 use super::controller_mode::promotion;
-use super::{reconcile, slave};
+use super::{RoleContext, reconcile, slave};
 use crate::base::clock::blocking;
 use crate::base::settings::live_values::FlushMode;
 use crate::catalog::replay;
@@ -159,8 +158,8 @@ async fn run_role(
             let schedulers = (!is_handing_over).then(|| spawn_schedulers(context, generation, &ended));
             match port {
                 Some(port) => {
-                    let master = context.catalog.clone();
-                    let admits = move |from| admit_slave(&master, from);
+                    let catalog = context.catalog.clone();
+                    let admits = move |from| admit_slave(&catalog, from);
                     let acceptor = context.tls.acceptor(Port::Members);
                     let serve = replication.clone().serve_with(port.clone(), acceptor, admits, ended.clone());
                     tasks::until("replication-port", signalled(&ended), serve).await;
@@ -199,46 +198,46 @@ fn spawn_schedulers(
         move || !context.is_master_in(generation) || has_ended()
     };
 
-    let b = context.clone();
+    let owned = context.clone();
     let end = ended.clone();
-    let delays = async move { delays::run(&b, &b.delays, generation, end).await };
+    let delays = async move { delays::run(&owned, &owned.delays, generation, end).await };
     schedulers.spawn_until("delayed-messages", stepped_down(), delays);
 
-    let b = context.clone();
+    let owned = context.clone();
     let end = ended.clone();
-    let timers = async move { timer::deliver(&b, &b.timers, generation, end).await };
+    let timers = async move { timer::deliver(&owned, &owned.timers, generation, end).await };
     schedulers.spawn_until("timer-messages", stepped_down(), timers);
 
-    let b = context.clone();
+    let owned = context.clone();
     let end = ended.clone();
     let checks = async move {
-        checks::run(&b.transaction_context, &Peers::new(b.client_options()), generation, end).await;
+        checks::run(&owned.transaction_context, &Peers::new(owned.client_options()), generation, end).await;
     };
     schedulers.spawn_until("transaction-checks", stepped_down(), checks);
 
-    let b = context.clone();
+    let owned = context.clone();
     let end = ended.clone();
-    let pops = async move { pop::maintenance::run(&b.pop_context, end).await };
+    let pops = async move { pop::maintenance::run(&owned.pop_context, end).await };
     schedulers.spawn_until("pop-maintenance", stepped_down(), pops);
 
-    let b = context.clone();
-    let start_times = async move { exchange::run(&b, &Peers::new(b.client_options())).await };
+    let owned = context.clone();
+    let start_times = async move { exchange::run(&owned, &Peers::new(owned.client_options())).await };
     schedulers.spawn_until("start-times", stepped_down(), until_ended(ended.clone(), start_times));
 
-    let b = context.clone();
-    let retries = async move { retries::run(&b.consumption_context, generation).await };
+    let owned = context.clone();
+    let retries = async move { retries::run(&owned.consumption_context, generation).await };
     schedulers.spawn_until("retry-moves", stepped_down(), until_ended(ended.clone(), retries));
 
-    let b = context.clone();
-    let scans = async move { scan::run(&b.consumption_context).await };
+    let owned = context.clone();
+    let scans = async move { scan::run(&owned.consumption_context).await };
     schedulers.spawn_until("deleted-unread", stepped_down(), until_ended(ended.clone(), scans));
 
-    let b = context.clone();
+    let owned = context.clone();
     let sessions =
-        async move { remote_sessions::run(&b.mqtt_context, &Peers::new(b.client_options())).await };
+        async move { remote_sessions::run(&owned.mqtt_context, &Peers::new(owned.client_options())).await };
     schedulers.spawn_until("mqtt-remote-sessions", stepped_down(), until_ended(ended.clone(), sessions));
 
-    let stranded = crate::cluster::archive::unsent::watch(context.archive_context.clone());
+    let stranded = archive::unsent::watch(context.archive_context.clone());
     schedulers.spawn_until("stranded-messages", stepped_down(), until_ended(ended.clone(), stranded));
 
     schedulers

@@ -14,13 +14,11 @@ use std::time::Duration;
 use archive::Error;
 use archive::pack::{Cache, Reader};
 use parking_lot::Mutex;
-use store::Queue;
-use store::Store;
+use store::{Queue, Store};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::ArchiveState;
-use super::View;
+use super::{ArchiveState, View};
 use crate::base::error::{Medium, ResponseError};
 use crate::base::settings::config::Config;
 use crate::base::wake::WakeHandle;

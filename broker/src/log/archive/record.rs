@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use store::disk::real::RealDisk;
 use store::disk::{Disk, mirror};
 
+use crate::base::clock;
+
 pub(crate) struct RecordFile {
     dir: PathBuf,
     current: Mutex<Saved>,
@@ -44,7 +46,7 @@ impl RecordFile {
         edit(&mut next);
 
         if next != self.get() {
-            crate::base::clock::blocking(|| {
+            clock::blocking(|| {
                 mirror::write(&RealDisk, &self.dir.join(FILE), &serde_json::to_vec(&next)?)?;
                 RealDisk.sync_dir(&self.dir)
             })?;

@@ -9,13 +9,13 @@ use crate::log::replica::Replica;
 use crate::log::role::Role;
 
 /// Makes the checks of [`check_role`] and [`check_unflushed`].
-pub fn check_limits(replica: &Replica) -> Result<(), ResponseError> {
+pub(crate) fn check_limits(replica: &Replica) -> Result<(), ResponseError> {
     check_role(replica).and_then(|()| check_unflushed(replica))
 }
 
 /// Rejects a write unless this broker is a master with write permission.
 #[inline(always)]
-pub fn check_role(replica: &Replica) -> Result<(), ResponseError> {
+pub(crate) fn check_role(replica: &Replica) -> Result<(), ResponseError> {
     check_master(replica)?;
     if !replica.live.may_write(now_ms) {
         let remark = format!("the broker[{}] sending message is forbidden", replica.address().ip());
@@ -26,7 +26,7 @@ pub fn check_role(replica: &Replica) -> Result<(), ResponseError> {
 
 /// Rejects a write unless this broker is a master that is not stopping.
 #[inline(always)]
-pub fn check_master(replica: &Replica) -> Result<(), ResponseError> {
+pub(crate) fn check_master(replica: &Replica) -> Result<(), ResponseError> {
     if !replica.role.is_master() {
         // The role generation ends shortly after a master stops accepting writes, so check the role too.
         let was_master = replica.store.role_generation() > RoleGeneration::default()
@@ -45,7 +45,7 @@ pub fn check_master(replica: &Replica) -> Result<(), ResponseError> {
 }
 
 /// Rejects a write while synchronous flushes are too far behind.
-pub fn check_unflushed(replica: &Replica) -> Result<(), ResponseError> {
+pub(crate) fn check_unflushed(replica: &Replica) -> Result<(), ResponseError> {
     let unflushed = replica.store.written().saturating_sub(replica.store.flushed_offset());
     if unflushed > replica.config.max_unflushed_bytes && replica.live.load().flush == FlushMode::Sync {
         let remark = format!(

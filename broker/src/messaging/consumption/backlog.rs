@@ -11,8 +11,7 @@ use protocol::bodies::heartbeat::{ConsumeType, MessageModel};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::{LITE_TOPIC, RETRY_PREFIX};
 
-use super::ConsumptionContext;
-use super::skipped;
+use super::{ConsumptionContext, skipped};
 use crate::catalog::tables::topics::queues_in_use;
 use crate::messaging::consumption::lag::{self, Progress};
 use crate::messaging::subscriptions::read_history;

@@ -1,5 +1,4 @@
-//! Changes of the catalog that cascade to the state of POP and lite topics: deletions and offset
-//! resets.
+//! Changes of the catalog that cascade to the state of POP and lite topics: deletions and offset resets.
 
 use std::io;
 

@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use protocol::names::RETRY_PREFIX;
-use protocol::names::is_system_group;
+use protocol::names::{RETRY_PREFIX, is_system_group};
 use remoting::ticks;
 use tokio::time::sleep;
 

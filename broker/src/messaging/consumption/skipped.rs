@@ -15,8 +15,7 @@ use protocol::names::RETRY_PREFIX;
 use protocol::requests::Fields;
 use store::Queue;
 
-use super::ConsumptionContext;
-use super::cascade;
+use super::{ConsumptionContext, cascade};
 use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::base::offsets::Queues;

@@ -5,8 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use daemon::metrics::Metrics;
 
-use super::LiteContext;
-use super::State;
+use super::{LiteContext, State};
 
 /// Registers the lite topic metrics.
 pub fn register(metrics: &Metrics, context: &Arc<LiteContext>) {
@@ -23,19 +22,19 @@ pub fn register(metrics: &Metrics, context: &Arc<LiteContext>) {
         |state| state.groups.sum(|group| group.subscriptions.len()),
     );
 
-    let b = context.clone();
+    let owned = context.clone();
     metrics.counter(
         "gantry_broker_lite_topics_ended",
         "Lite topics that expired or lost all their messages.",
-        move || b.lite.ended.load(Relaxed) as f64,
+        move || owned.lite.ended.load(Relaxed) as f64,
     );
 
-    let b = context.clone();
+    let owned = context.clone();
     metrics.gauges(
         "gantry_broker_lite_lag_messages",
         "Unacknowledged messages in the lite topics that a group consumes, as of the last 30 s.",
         move |emit| {
-            b.lite.lags.lock().iter().for_each(|(group, lag)| emit(&[("group", group)], lag.total as f64))
+            owned.lite.lags.lock().iter().for_each(|(group, lag)| emit(&[("group", group)], lag.total as f64))
         },
     );
 }

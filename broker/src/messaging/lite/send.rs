@@ -9,8 +9,7 @@ use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::SendMessage;
 use store::{Batch, Stored};
 
-use super::LiteContext;
-use super::{Name, State, checks, pointer, with_state};
+use super::{LiteContext, Name, State, checks, pointer, with_state};
 use crate::base::error::{ResponseError, append_error};
 use crate::base::share::Share;
 use crate::log::writes::acks::AckCondition;

@@ -6,8 +6,7 @@ use std::time::Duration;
 use protocol::binary::Binary;
 use protocol::mqtt::{Lease, LeaseResult};
 
-use super::MqttContext;
-use super::when_durable;
+use super::{MqttContext, when_durable};
 use crate::base::error::ResponseError;
 use crate::base::wake::WakeHandle;
 use crate::messaging::response::{HandlerResult, LongPoll};

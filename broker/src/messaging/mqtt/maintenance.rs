@@ -13,12 +13,11 @@ use protocol::properties::{self, names};
 use remoting::ticks;
 use tracing::{error, warn};
 
-use super::MqttContext;
 use super::change::{Change, ConnectionId, Retained};
 use super::decide::Decision;
 use super::places::RowKey;
 use super::state::State;
-use super::{journal, queries};
+use super::{MqttContext, journal, queries};
 use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 

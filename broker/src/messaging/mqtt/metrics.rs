@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use daemon::metrics::{Emit, Metrics};
 
-use super::Mqtt;
-use super::MqttContext;
 use super::state::State;
+use super::{Mqtt, MqttContext};
 
 /// A scrape omits the gauges instead of waiting for a replay.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(100);

@@ -13,10 +13,9 @@ use protocol::mqtt::{
 };
 use store::{Entry, ReadError};
 
-use super::MqttContext;
 use super::change::{Retained, Session};
 use super::state::State;
-use super::{journal, when_durable};
+use super::{MqttContext, journal, when_durable};
 use crate::base::clock::{blocking, now_ms};
 use crate::base::error::{Medium, ResponseError};
 use crate::messaging::reads::by_offset;

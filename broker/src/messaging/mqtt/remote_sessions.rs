@@ -8,8 +8,7 @@ use futures::future::join_all;
 use protocol::mqtt::{Backlog, ReadFrom};
 use tokio::time::sleep;
 
-use super::MqttContext;
-use super::{Unread, read};
+use super::{MqttContext, Unread, read};
 use crate::base::clock::blocking;
 use crate::log::peers::Peers;
 

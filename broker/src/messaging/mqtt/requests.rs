@@ -7,8 +7,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::mqtt::Truncations;
 
-use super::MqttContext;
-use super::{lease, queries, read, write};
+use super::{MqttContext, lease, queries, read, write};
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::messaging::response::HandlerResult;

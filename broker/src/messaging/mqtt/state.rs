@@ -9,8 +9,7 @@ use remoting::shares::Shares;
 use super::change::{Change, ConnectionId, GatewayRow, Presence, Retained, Session};
 use super::places::{Places, Rows};
 use crate::base::wake::WakeHandle;
-use crate::messaging::mqtt::places::Place;
-use crate::messaging::mqtt::places::RowKey;
+use crate::messaging::mqtt::places::{Place, RowKey};
 
 /// Approximate memory of a session and of a retained message, besides their parts of variable size.
 const SESSION_BYTES: usize = 512;

@@ -2,9 +2,8 @@
 
 use protocol::mqtt::{Delete, Entry, MAX_ENTRIES, WriteHeader};
 
-use super::MqttContext;
 use super::change::Change;
-use super::{journal, queries, when_durable};
+use super::{MqttContext, journal, queries, when_durable};
 use crate::base::error::ResponseError;
 use crate::log::writes::checks::check_unflushed;
 use crate::messaging::response::HandlerResult;

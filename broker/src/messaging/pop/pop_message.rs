@@ -19,14 +19,12 @@ use crate::base::clock::blocking;
 use crate::base::error::{Medium, ResponseError};
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::readers::FilterText;
-use crate::messaging::pop::pass::ColdStop;
-use crate::messaging::pop::pass::Pass;
-use crate::messaging::pop::pass::PopRequest;
+use crate::messaging::pop::pass::{ColdStop, Pass, PopRequest};
 use crate::messaging::pop_state::PopState;
 use crate::messaging::pop_state::queue_state::PopParams;
 use crate::messaging::pop_state::subscription::{Start, Subscription};
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
-use crate::messaging::reads::selector::{self};
+use crate::messaging::reads::selector;
 use crate::messaging::response::HandlerResult;
 use crate::messaging::subscriptions::read_history;
 

@@ -22,6 +22,7 @@ use crate::base::error::ResponseError;
 use crate::base::offsets;
 use crate::base::offsets::Queues;
 use crate::base::tenant::Tenant;
+use crate::catalog::limits;
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::readers::LastFilter;
 use crate::catalog::tables::subscriptions::Loss;
@@ -210,13 +211,8 @@ impl Subscription {
         let start = if is_unread { self.decide_start(catalog, start)? } else { StartTime::FIRST };
 
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
-        crate::catalog::limits::check_offsets(
-            catalog,
-            &self.group,
-            &self.topic,
-            missing.iter().map(|id| *id as i32),
-        )
-        .map_err(|error| ResponseError::failed(error.remark))?;
+        limits::check_offsets(catalog, &self.group, &self.topic, missing.iter().map(|id| *id as i32))
+            .map_err(|error| ResponseError::failed(error.remark))?;
 
         // All offsets are found before any is used. After an error, the remaining queues would count as added later.
         let mut slots = Vec::new();

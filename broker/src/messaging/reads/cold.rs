@@ -23,8 +23,7 @@ use crate::base::error::ResponseError;
 use crate::catalog::state::Catalog;
 use crate::log::archive::View;
 pub use crate::log::archive::fetches::Miss;
-use crate::log::archive::fetches::Sources;
-use crate::log::archive::fetches::{Search, ask};
+use crate::log::archive::fetches::{Search, Sources, ask};
 use crate::log::replica::Replica;
 
 /// How long a pull or POP request waits for the archive if the client did not ask for long polling.

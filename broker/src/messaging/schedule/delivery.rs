@@ -14,6 +14,7 @@ use tracing::{info, warn};
 use super::checkpoint::{self, Delayed};
 use super::counters::DeliveryCounters;
 use super::{RETRY_DELAY, pending, restore};
+use crate::base::clock;
 use crate::catalog::state::Catalog;
 use crate::log::cursor::{Cursor, count_fitting, first_entry};
 use crate::log::replica::Replica;
@@ -130,8 +131,7 @@ impl DelayScheduler {
         let mut failure = None;
         let clock_ms = catalog.store.now_ms();
         // Forward jumps count too: a bound from a clock that was behind would make every message due.
-        let has_jumped =
-            crate::base::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
+        let has_jumped = clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
 
         for level in &mut self.level_queues {
             if has_jumped {

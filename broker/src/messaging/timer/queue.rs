@@ -11,6 +11,7 @@ use store::index::keys;
 use store::{Batch, Entry, Queue, Store};
 
 use crate::log::cursor::first_entry;
+use crate::messaging::schedule;
 
 /// Number of index entries per read.
 pub const CHUNK: u64 = 2_048;
@@ -61,9 +62,7 @@ impl TimerQueue {
 
     /// Returns the first offset whose record is at or after a physical offset.
     pub fn offset_from(&self, physical: u64) -> io::Result<u64> {
-        crate::messaging::schedule::checkpoint::partition_point(&self.queue, |entry| {
-            entry.physical < physical
-        })
+        schedule::checkpoint::partition_point(&self.queue, |entry| entry.physical < physical)
     }
 
     /// Returns the timers in a range of offsets.

@@ -7,8 +7,7 @@
 //! A remoting client keeps a message's id when the application sends it again, which begins a new transaction. So a
 //! resolution covers only the copies that were not sent after its own. A gRPC client draws an id for each transaction.
 
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 use client::resend::is_user_property;
 use protocol::bodies::resolved_transactions::HalfCopies;

@@ -15,8 +15,7 @@ mod upstream;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
 use protocol::frame::{FrameView, OwnedFrame};

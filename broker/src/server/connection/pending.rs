@@ -28,9 +28,7 @@ use crate::base::clock::sleep_until;
 use crate::base::error::ResponseError;
 use crate::base::tenant::Tenant;
 use crate::base::wake::WakeHandle;
-use crate::log::disk_pool::DiskNeed;
-use crate::log::disk_pool::DiskQueue;
-use crate::log::disk_pool::Lane;
+use crate::log::disk_pool::{DiskNeed, DiskQueue, Lane};
 use crate::log::writes::acks::AckCondition;
 use crate::log::writes::pending_acks::PendingAcks;
 use crate::log::writes::progress;
@@ -73,7 +71,7 @@ pub struct PendingResponses {
     deadlines: BTreeSet<(Instant, u64)>,
     /// Set while requests are in the disk pool.
     disk: Option<Box<DiskQueue<DiskJob>>>,
-    next_token: u64,
+    next_id: u64,
     redirects: Redirects,
     recreated: RecreationDetector,
     /// Covers `redirects` and `recreated`.
@@ -201,7 +199,7 @@ impl PendingResponses {
             suspended: HashMap::new(),
             deadlines: BTreeSet::new(),
             disk: None,
-            next_token: 0,
+            next_id: 0,
             redirects: Redirects::default(),
             recreated: RecreationDetector::default(),
             tracking: Reservation::default(),
@@ -448,9 +446,9 @@ impl PendingResponses {
             self.broker.callers.with_suspended.lock().insert(self.peer.id, self.peer.mailbox.clone());
         }
 
-        let token = self.next_token;
-        self.next_token += 1;
-        let waker = WakeHandle::new(self.peer.id, token, self.peer.mailbox.clone());
+        let id = self.next_id;
+        self.next_id += 1;
+        let waker = WakeHandle::new(self.peer.id, id, self.peer.mailbox.clone());
         let registered = match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
                 let budgets = &self.broker.budgets;
@@ -466,20 +464,20 @@ impl PendingResponses {
             SuspendedRequest::Other(other) => other.register(waker),
         };
         if !registered {
-            self.unregister(&mut waiter, token);
+            self.unregister(&mut waiter, id);
             return self.time_out(waiter, out);
         }
 
         // Poll again: data may have arrived, or the queue may have been deleted, before the wake handle was registered.
         match self.poll(&mut waiter, out) {
-            Polled::Done => self.unregister(&mut waiter, token),
+            Polled::Done => self.unregister(&mut waiter, id),
             Polled::NeedsDisk(need) => {
-                self.unregister(&mut waiter, token);
+                self.unregister(&mut waiter, id);
                 self.wait_for_disk(waiter, need, true);
             }
             Polled::Waiting => {
-                self.deadlines.insert((waiter.due(), token));
-                self.suspended.insert(token, waiter);
+                self.deadlines.insert((waiter.due(), id));
+                self.suspended.insert(id, waiter);
             }
         }
     }
@@ -529,8 +527,8 @@ impl PendingResponses {
         }
     }
 
-    fn unregister(&self, waiter: &mut Waiter, token: u64) {
-        let waker = WakeHandle::new(self.peer.id, token, self.peer.mailbox.clone());
+    fn unregister(&self, waiter: &mut Waiter, id: u64) {
+        let waker = WakeHandle::new(self.peer.id, id, self.peer.mailbox.clone());
         match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => self.broker.suspended_pulls.unregister(&pull.queue, &waker),
             SuspendedRequest::Other(other) => other.unregister(&waker),
@@ -591,7 +589,7 @@ impl PendingResponses {
     }
 
     fn release_expired(&mut self, out: &mut Vec<u8>) -> bool {
-        while let Some((deadline, token)) = self.deadlines.first().copied() {
+        while let Some((deadline, id)) = self.deadlines.first().copied() {
             if deadline > Instant::now() {
                 return false;
             }
@@ -599,9 +597,9 @@ impl PendingResponses {
                 return true;
             }
 
-            self.deadlines.remove(&(deadline, token));
-            let Some(mut waiter) = self.suspended.remove(&token) else { continue };
-            self.unregister(&mut waiter, token);
+            self.deadlines.remove(&(deadline, id));
+            let Some(mut waiter) = self.suspended.remove(&id) else { continue };
+            self.unregister(&mut waiter, id);
 
             Tenant::scope(waiter.tenant.clone(), || match waiter.check_access(&self.broker) {
                 Err(denied) => self.reject(&waiter.caller, &denied, waiter.received_at, out),
@@ -619,29 +617,29 @@ impl PendingResponses {
         let revoked = self
             .suspended
             .iter()
-            .filter_map(|(token, waiter)| Some((*token, waiter.check_access(&self.broker).err()?)));
-        for (token, denied) in Vec::from_iter(revoked) {
-            if let Some(waiter) = self.take_suspended(token) {
-                self.revoke(waiter, token, &denied, out);
+            .filter_map(|(id, waiter)| Some((*id, waiter.check_access(&self.broker).err()?)));
+        for (id, denied) in Vec::from_iter(revoked) {
+            if let Some(waiter) = self.take_suspended(id) {
+                self.revoke(waiter, id, &denied, out);
             }
         }
     }
 
     /// Polls the suspended request that was woken.
-    pub fn on_woken(&mut self, token: u64, out: &mut Vec<u8>) {
-        let Some(waiter) = self.take_suspended(token) else { return };
+    pub fn on_woken(&mut self, id: u64, out: &mut Vec<u8>) {
+        let Some(waiter) = self.take_suspended(id) else { return };
         match waiter.check_access(&self.broker) {
             Ok(()) => Tenant::scope(waiter.tenant.clone(), || self.suspend(waiter, out)),
-            Err(denied) => self.revoke(waiter, token, &denied, out),
+            Err(denied) => self.revoke(waiter, id, &denied, out),
         }
     }
 
-    fn take_suspended(&mut self, token: u64) -> Option<Waiter> {
-        self.suspended.remove(&token).inspect(|waiter| _ = self.deadlines.remove(&(waiter.due(), token)))
+    fn take_suspended(&mut self, id: u64) -> Option<Waiter> {
+        self.suspended.remove(&id).inspect(|waiter| _ = self.deadlines.remove(&(waiter.due(), id)))
     }
 
-    fn revoke(&self, mut waiter: Waiter, token: u64, denied: &ResponseError, out: &mut Vec<u8>) {
-        self.unregister(&mut waiter, token);
+    fn revoke(&self, mut waiter: Waiter, id: u64, denied: &ResponseError, out: &mut Vec<u8>) {
+        self.unregister(&mut waiter, id);
         self.reject(&waiter.caller, denied, waiter.received_at, out);
     }
 
@@ -694,7 +692,7 @@ impl PendingResponses {
         self.closing_deadline = Some(latest);
         self.deferred.cap_deadlines(latest);
 
-        self.deadlines = self.suspended.keys().map(|token| (now, *token)).collect();
+        self.deadlines = self.suspended.keys().map(|id| (now, *id)).collect();
         for waiter in self.suspended.values_mut() {
             waiter.deadline = now;
             waiter.meter = None;
@@ -726,8 +724,8 @@ impl PendingResponses {
     /// Releases counters and wake handles when the connection closes.
     pub fn on_close(&mut self) {
         self.broker.waiting_for_slaves.fetch_sub(self.waiting_for_slaves, Ordering::Relaxed);
-        for (token, mut waiter) in std::mem::take(&mut self.suspended) {
-            self.unregister(&mut waiter, token);
+        for (id, mut waiter) in std::mem::take(&mut self.suspended) {
+            self.unregister(&mut waiter, id);
         }
     }
 }
@@ -880,13 +878,13 @@ mod tests {
         assert_eq!(take_response(&mut out), (ResponseCode::SUCCESS, "at once".to_owned()));
         submit(&mut pending, hour, &mut out);
         let waker = slot.lock().waker.clone().unwrap();
-        pending.on_woken(waker.token, &mut out);
+        pending.on_woken(waker.id, &mut out);
         assert!(out.is_empty(), "stays suspended after a spurious wakeup");
         let waker = slot.lock().waker.clone().unwrap();
         slot.lock().value = Some("later");
-        pending.on_woken(waker.token, &mut out);
+        pending.on_woken(waker.id, &mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SUCCESS, "later".to_owned()));
-        pending.on_woken(waker.token, &mut out);
+        pending.on_woken(waker.id, &mut out);
         submit(&mut pending, Duration::ZERO, &mut out);
         assert_eq!(take_response(&mut out), (ResponseCode::SYSTEM_ERROR, String::new()), "it does not wait");
         submit(&mut pending, hour, &mut out);

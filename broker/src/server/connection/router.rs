@@ -1,5 +1,5 @@
 //! Dispatches requests to handlers by request code, decoding their fields and encoding their results. Sends and replies
-//! are dispatched in `session.rs`. Each code also has a row in [`requests`].
+//! are dispatched in `session.rs`. Each code also has a row in [`crate::server::request::classes`].
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
@@ -13,10 +13,10 @@ use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::cluster::archive;
 use crate::cluster::name_servers::after_registration;
-use crate::messaging::lite;
 use crate::messaging::pop::{self, ack, assignment, group_start, polling, pop_message};
 use crate::messaging::response::{HandlerResult, Progress};
 use crate::messaging::transactions::{listing, resume};
+use crate::messaging::{lite, mqtt};
 use crate::server::connection::subscription_wait;
 use crate::server::handlers::admin::{
     cleaning, connections, consumers, deletion_lists, disk, find_messages, groups, ha, lag_list,
@@ -47,12 +47,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         check_on_slave(caller.code)?;
     }
     if caller.code.is_mqtt_request() {
-        return crate::messaging::mqtt::requests::dispatch(
-            &broker.mqtt_context,
-            caller.code,
-            frame,
-            may_block,
-        );
+        return mqtt::requests::dispatch(&broker.mqtt_context, caller.code, frame, may_block);
     }
 
     let raw_body = frame.body;
@@ -459,7 +454,7 @@ fn check_on_slave(code: RequestCode) -> Result<(), ResponseError> {
         OnSlave::NoWrites => ResponseError::master_only(),
         OnSlave::NoPop => pop::master_only_error(),
         OnSlave::NoLite => not_available("lite topics are served by the master"),
-        OnSlave::NoMqtt => crate::messaging::mqtt::master_only_error(),
+        OnSlave::NoMqtt => mqtt::master_only_error(),
         OnSlave::NoCommit => not_available("transactions are ended by the master"),
         OnSlave::NoHalves => not_available("only the master tracks open transactions"),
         OnSlave::NoRecall => not_available("recall failed, broker service not available"),

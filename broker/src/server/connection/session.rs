@@ -22,20 +22,15 @@ use crate::catalog::paused_queues::PauseEpoch;
 use crate::log::writes::append::{self, Appended};
 use crate::messaging::response::HandlerResult;
 use crate::server::broker::Broker;
-use crate::server::connection::ending::Ending;
-use crate::server::connection::ending::Forwarded;
-use crate::server::connection::ending::Work;
+use crate::server::connection::ending::{Ending, Forwarded, Work};
 use crate::server::connection::forward::{ForwardAction, Forwarder};
 use crate::server::connection::origin::{self, Proof};
 use crate::server::connection::pending::{PendingResponses, SendResponder, SentBatch};
-use crate::server::connection::redirected;
 use crate::server::connection::throttle::{self, Throttle};
-use crate::server::connection::{router, storage_wait};
-use crate::server::handlers::send_lite;
+use crate::server::connection::{redirected, router, storage_wait};
 use crate::server::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
-use crate::server::handlers::{auto_create, cancel_timer, clients, send_reply};
-use crate::server::request::ownership;
-use crate::server::request::{Request, auth, tenant};
+use crate::server::handlers::{auto_create, cancel_timer, clients, send_lite, send_reply};
+use crate::server::request::{Request, auth, ownership, tenant};
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;

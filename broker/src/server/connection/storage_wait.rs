@@ -17,9 +17,8 @@ use crate::log::disk_pool::{DiskNeed, Lane};
 use crate::messaging::response::{HandlerResult, LongPoll, SuspendedRequest};
 use crate::server::broker::Broker;
 use crate::server::connection::router;
-use crate::server::request::Request;
 use crate::server::request::classes::{self, Purpose};
-use crate::server::request::ownership;
+use crate::server::request::{Request, ownership};
 
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Statistics must also work while the storage is unavailable. They then lack what only the archive knows.

@@ -13,7 +13,7 @@ use remoting::Peer;
 use store::Batch;
 
 use super::send_message::{self, LastTopic, SendError};
-use crate::base::error::{ResponseError, append_error};
+use crate::base::error::{FAQ, ResponseError, append_error};
 use crate::base::tenant::Tenant;
 use crate::catalog::tables::topics;
 use crate::cluster::name_servers::after_registration;
@@ -86,6 +86,6 @@ fn create_topic(broker: &Broker, request: &SendMessage<'_>) -> Result<(), Respon
 }
 
 fn unknown_topic(topic: &str) -> ResponseError {
-    let remark = format!("topic[{topic}] not exist, apply first please!{}", crate::base::error::FAQ);
+    let remark = format!("topic[{topic}] not exist, apply first please!{}", FAQ);
     ResponseError::no_topic(remark).with_remedy_for(topic)
 }

@@ -19,9 +19,8 @@ use crate::base::error::ResponseError;
 use crate::catalog::tables::readers::FilterText;
 use crate::log::role::Role;
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
-use crate::messaging::reads::cold;
 use crate::messaging::reads::pull::Pull;
-use crate::messaging::reads::selector::{self};
+use crate::messaging::reads::{cold, selector};
 use crate::messaging::subscriptions::read_history::{self, PullStart};
 use crate::server::broker::Broker;
 

@@ -7,9 +7,8 @@ use std::time::Instant;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
-use protocol::names;
-use protocol::properties;
 use protocol::requests::SendMessage;
+use protocol::{names, properties};
 
 use super::send_checks::cancellation_error;
 use crate::base::error::{FAQ, ResponseError};

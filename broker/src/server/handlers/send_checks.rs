@@ -1,7 +1,6 @@
 //! Checks that apply to every request that stores a message for a client.
 
-use protocol::bodies::topic_config::TopicConfig;
-use protocol::bodies::topic_config::perm;
+use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names;
 use protocol::properties::MAX_PROPERTIES;
 

@@ -10,15 +10,11 @@ use protocol::requests::SendMessage;
 use remoting::Peer;
 use store::Batch;
 
-use crate::base::error::ResponseError;
-use crate::base::error::append_error;
+use crate::base::error::{ResponseError, append_error};
 use crate::messaging::lite;
 use crate::messaging::response::HandlerResult;
 use crate::server::broker::Broker;
-use crate::server::handlers::send_message;
-use crate::server::handlers::send_message::LastTopic;
-use crate::server::handlers::send_message::OwnedReply;
-use crate::server::handlers::send_message::SendError;
+use crate::server::handlers::send_message::{self, LastTopic, OwnedReply, SendError};
 use crate::server::request::tenant;
 
 /// Stores a message or a batch; `address` is the broker's.

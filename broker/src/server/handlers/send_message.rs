@@ -15,9 +15,8 @@ use protocol::properties::{self, Reserved};
 use protocol::requests::{EncodeExt, MissingField, SendMessage};
 use protocol::timer::RecallHandle;
 use remoting::Peer;
-use store::Stored;
 use store::index::keys;
-use store::{Batch, Queue};
+use store::{Batch, Queue, Stored};
 
 use super::retry_topics;
 use crate::base::caller::Caller;
@@ -26,19 +25,15 @@ use crate::base::error::{ResponseError, append_error, lacking};
 use crate::base::tenant::Tenant;
 use crate::catalog::paused_queues;
 use crate::catalog::tables::topics::MAX_QUEUES;
-use crate::log::writes::checks::check_role;
-use crate::log::writes::checks::check_unflushed;
+use crate::log::writes::checks::{check_role, check_unflushed};
 use crate::log::writes::topic_cache::Recent;
 use crate::messaging::pop::priority;
 use crate::messaging::schedule::pending;
 use crate::messaging::timer;
 use crate::messaging::transactions::half;
 use crate::server::broker::Broker;
-use crate::server::handlers::send_checks::cancellation_error;
-use crate::server::handlers::send_checks::check_properties;
-use crate::server::handlers::send_checks::check_topic;
-use crate::server::request::auth;
-use crate::server::request::tenant;
+use crate::server::handlers::send_checks::{cancellation_error, check_properties, check_topic};
+use crate::server::request::{auth, tenant};
 
 /// Maximum messages per batch. The response lists their ids in a header of at most 1 MiB.
 const MAX_BATCH: usize = 30_000;

@@ -11,6 +11,7 @@ use crate::log::role::link::{SlaveLink, lag_time};
 use crate::server::broker::Broker;
 use crate::server::handlers::admin::queue_layouts;
 use crate::server::lifecycle::Phase;
+use crate::server::metrics;
 
 /// Returns a member's status. The caller fills in readiness and the revision of the live settings.
 pub fn build(phase: &Phase, config: &Config) -> AdminStatus {
@@ -67,7 +68,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_begin = Some(broker.store.begin());
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
-    status.warnings = crate::server::metrics::warnings::all(broker);
+    status.warnings = metrics::warnings::all(broker);
     status.archive = crate::cluster::archive::status::build(&broker.archive_context);
     let journal = broker.store.queue(protocol::names::MQTT_JOURNAL_TOPIC, 0);
     status.has_mqtt_journal = journal.is_some_and(|queue| queue.bounds().1 > 0);

@@ -9,8 +9,7 @@ use std::time::Instant;
 use daemon::metrics::{Families, Histogram};
 use protocol::bodies::heartbeat::ConsumeType;
 use protocol::codes::RequestCode;
-use protocol::names::is_system_group;
-use protocol::names::{DLQ_PREFIX, NOT_SENDABLE, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC};
+use protocol::names::{DLQ_PREFIX, NOT_SENDABLE, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC, is_system_group};
 
 use super::consumer_lag::{ConsumerLag, Series};
 use super::dead_letters::DeadLetters;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use protocol::names::DLQ_PREFIX;
 use protocol::reasons::{NamedGroups, Warning};
 
+use crate::base::clock;
+use crate::catalog::limits;
 use crate::cluster::disk_health;
 use crate::server::broker::Broker;
 
@@ -38,8 +40,8 @@ pub fn refresh(broker: &Broker, now_ms: i64) {
     // Each member has its own disk.
     warnings.extend(early_deletion(broker.store.removed_early_ms(), now_ms));
     warnings.extend(broker.repairs.slow_warnings(broker));
-    warnings.extend(crate::base::clock::warning(&broker.store));
-    warnings.extend(crate::catalog::limits::warning(broker));
+    warnings.extend(clock::warning(&broker.store));
+    warnings.extend(limits::warning(broker));
     warnings.extend(connection_limit(broker));
 
     *broker.warnings.lock() = warnings;

@@ -20,8 +20,7 @@ use remoting::Peer;
 use crate::base::caller::is_reply;
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
-use crate::catalog::tables::requesters::Claim;
-use crate::catalog::tables::requesters::Proof;
+use crate::catalog::tables::requesters::{Claim, Proof};
 use crate::server::broker::Broker;
 
 /// Retry interval for persisting resealed passwords.

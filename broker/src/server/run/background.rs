@@ -9,11 +9,15 @@ use remoting::ticks;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use crate::base::clock;
 use crate::cluster::{disk_health, repair};
 use crate::log::role::Role;
-use crate::messaging::retention;
+use crate::messaging::consumption::backlog;
+use crate::messaging::{lite, mqtt, retention, timer};
 use crate::server::broker::Broker;
+use crate::server::connection::{moves, revocation};
 use crate::server::metrics;
+use crate::server::request::auth;
 
 /// Interval for expiring inactive clients and sampling rates.
 const CLIENT_SCAN_INTERVAL: Duration = Duration::from_secs(10);
@@ -29,16 +33,13 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
     maintain_store(broker, health, &mut background);
     background.spawn("repair", repair::run(broker.repair_context.clone()));
     background.spawn("topic-restores", crate::cluster::archive::topic::run(broker.archive_context.clone()));
-    background
-        .spawn("password-resealing", crate::server::request::auth::reseal_on_key_change(broker.clone()));
-    background.spawn("revocation", crate::server::connection::revocation::run(broker.clone()));
-    background.spawn("redirected-connections", crate::server::connection::moves::run(broker.clone()));
+    background.spawn("password-resealing", auth::reseal_on_key_change(broker.clone()));
+    background.spawn("revocation", revocation::run(broker.clone()));
+    background.spawn("redirected-connections", moves::run(broker.clone()));
     background.spawn("client-scan", watch_clients(broker.clone()));
     let b = broker.clone();
-    background
-        .spawn("lite-expiry", async move { crate::messaging::lite::expiry::run(&b.lite_context).await });
-    background
-        .spawn("mqtt-maintenance", crate::messaging::mqtt::maintenance::run(broker.mqtt_context.clone()));
+    background.spawn("lite-expiry", async move { lite::expiry::run(&b.lite_context).await });
+    background.spawn("mqtt-maintenance", mqtt::maintenance::run(broker.mqtt_context.clone()));
     background.spawn("offset-replication", replicate_offsets(broker.clone()));
     background.spawn("readiness", watch_readiness(broker.clone(), health.clone(), is_registered));
     background
@@ -51,9 +52,7 @@ pub(super) fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut 
     tasks.spawn("disk-health", disk_health::watch(broker.catalog.clone(), health.clone()));
     tasks.spawn("retention-hold", update_retention_hold(broker.clone()));
     let broker = broker.clone();
-    tasks.spawn("timer-index", async move {
-        crate::messaging::timer::maintain_runs(&broker, &broker.timers).await
-    });
+    tasks.spawn("timer-index", async move { timer::maintain_runs(&broker, &broker.timers).await });
 }
 
 /// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has
@@ -128,7 +127,7 @@ async fn persist_offsets(broker: Arc<Broker>) {
 /// Records the features that come into use without a change of settings, such as by replication.
 async fn record_features(broker: Arc<Broker>) {
     loop {
-        crate::base::clock::blocking(|| broker.record_features());
+        clock::blocking(|| broker.record_features());
         ticks::next(FEATURE_INTERVAL).await;
     }
 }
@@ -145,17 +144,17 @@ async fn replicate_offsets(broker: Arc<Broker>) {
 async fn update_retention_hold(broker: Arc<Broker>) {
     loop {
         ticks::next(RETENTION_HOLD_INTERVAL).await;
-        crate::base::clock::blocking(|| retention::update_hold(&broker));
+        clock::blocking(|| retention::update_hold(&broker));
     }
 }
 
 async fn watch_clients(broker: Arc<Broker>) {
     loop {
-        broker.rates.sample(Instant::now(), crate::base::clock::now_ms());
-        crate::base::clock::blocking(|| {
+        broker.rates.sample(Instant::now(), clock::now_ms());
+        clock::blocking(|| {
             broker.stats.sample(&broker, Instant::now());
-            crate::messaging::consumption::backlog::scan(&broker.consumption_context, Instant::now());
-            metrics::warnings::refresh(&broker, crate::base::clock::now_ms());
+            backlog::scan(&broker.consumption_context, Instant::now());
+            metrics::warnings::refresh(&broker, clock::now_ms());
         });
 
         tokio::time::sleep(CLIENT_SCAN_INTERVAL).await;
@@ -164,9 +163,8 @@ async fn watch_clients(broker: Arc<Broker>) {
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
         broker.expressions.remove_unused();
-        for warning in crate::base::clock::blocking(|| {
-            broker.unordered.scan(&broker.consumption_context, Instant::now())
-        }) {
+        for warning in clock::blocking(|| broker.unordered.scan(&broker.consumption_context, Instant::now()))
+        {
             tracing::warn!("{warning}");
         }
     }

@@ -48,7 +48,7 @@ pub enum RunError {
     /// The store directory does not belong to this broker.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The tables or the identity in the store cannot be read.
+    /// The broker cannot be built on its store.
     #[error(transparent)]
     Load(#[from] broker::OpenError),
     /// The store failed, and the state on disk is unknown.

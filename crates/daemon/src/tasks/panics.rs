@@ -23,13 +23,14 @@ const PANICKED: i32 = 101;
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sources whose state decides which messages survive. A panic in them is fatal even in a client connection.
-const CRITICAL_SOURCES: [&str; 9] = [
+const CRITICAL_SOURCES: [&str; 10] = [
     "crates/store/src/",
     "crates/replication/src/",
     "broker/src/cluster/followed_log",
     "broker/src/cluster/role",
     "broker/src/cluster/table_sync",
     "broker/src/log/role",
+    "broker/src/log/writes/progress",
     "controller/src/election",
     "controller/src/raft",
     "controller/src/state",

@@ -19,8 +19,7 @@ use protocol::names::METADATA_TOPIC;
 use tracing::warn;
 
 use super::gaps::Gaps;
-use super::source::find_timeline;
-use super::source::{Each, Source, records};
+use super::source::{Each, Source, find_timeline, records};
 use super::{Failure, Job, view};
 use crate::base::clock::now_ms;
 use crate::base::offsets::Queues;

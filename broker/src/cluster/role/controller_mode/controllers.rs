@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::exchange::{self, ControllerError};
-use crate::cluster::role::RoleContext;
+use crate::log::replica::Replica;
 
 /// Retry interval per controller while there is no leader.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -38,22 +38,22 @@ type LeaderResponse = Result<Assignment, ControllerError>;
 
 impl Controllers {
     /// Creates a client. `pushed` is notified when a controller requests an immediate heartbeat.
-    pub fn new(context: &RoleContext, pushed: Arc<Notify>) -> Controllers {
+    pub fn new(replica: &Replica, pushed: Arc<Notify>) -> Controllers {
         let on_request = Some(OnRequest::new(move |_| pushed.notify_one()));
-        Controllers { options: ClientOptions { on_request, ..context.client_options() }, leader: None }
+        Controllers { options: ClientOptions { on_request, ..replica.client_options() }, leader: None }
     }
 
     /// Sends a request to the leader. If none is known, sends it to all controllers concurrently, so that an
     /// unresponsive one causes no delay.
     pub async fn call(
         &mut self,
-        context: &RoleContext,
+        replica: &Replica,
         request: &exchange::Request,
         request_timeout: Duration,
     ) -> LeaderResponse {
         let (code, body) = encode(request);
-        let request = Arc::new(Request { code, token: token(context).await?, body, request_timeout });
-        let addresses = context.live.load().controllers.clone();
+        let request = Arc::new(Request { code, token: token(replica).await?, body, request_timeout });
+        let addresses = replica.live.load().controllers.clone();
         // Any of them may be the next leader.
         addresses.iter().for_each(|address| resolver::keep(address));
 
@@ -141,8 +141,8 @@ fn encode(request: &exchange::Request) -> (RequestCode, Vec<u8>) {
 }
 
 /// Reads the admin token. Done for each request, so that a rotated token applies immediately.
-async fn token(context: &RoleContext) -> Result<String, ControllerError> {
-    let Some(path) = &context.config.admin_token_file else { return Ok(String::new()) };
+async fn token(replica: &Replica) -> Result<String, ControllerError> {
+    let Some(path) = &replica.config.admin_token_file else { return Ok(String::new()) };
     let token = daemon::admin::load_token(path).await;
     token.map_err(|e| ControllerError::Rejected(format!("read adminTokenFile={}: {e}", path.display())))
 }

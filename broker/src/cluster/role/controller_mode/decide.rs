@@ -4,9 +4,7 @@ use protocol::bodies::failover::{Assignment, MemberId};
 use replication::epochs::History;
 use store::Store;
 
-use crate::log::role::RoleGrant;
-use crate::log::role::TargetRole;
-use crate::log::role::slave_id;
+use crate::log::role::{RoleGrant, TargetRole, slave_id};
 
 /// Returns a member's target role and the grant that it is based on.
 pub fn decide_target_role(member: MemberId, assignment: &Assignment) -> (TargetRole, RoleGrant) {

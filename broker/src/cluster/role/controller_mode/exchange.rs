@@ -15,9 +15,7 @@ use store::Store;
 
 use super::decide::{decide_target_role, history, is_stale};
 use crate::log::role::TargetRole;
-use crate::log::role::failover::Accepted;
-use crate::log::role::failover::Retirement;
-use crate::log::role::failover::RoleStatus;
+use crate::log::role::failover::{Accepted, Retirement, RoleStatus};
 
 /// Delay after a request that found no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(20);

@@ -33,9 +33,9 @@ pub fn begin_epoch(context: &Arc<RoleContext>, epoch: u64) -> io::Result<()> {
     failover.set_caught_up(true);
     context.role.link().applied.set_current(true);
 
-    let weak_broker = Arc::downgrade(context);
+    let weak_context = Arc::downgrade(context);
     confirmer.begin(SyncSet::new(failover.member, epoch, Instant::now()), move |confirmed| {
-        if let Some(context) = weak_broker.upgrade() {
+        if let Some(context) = weak_context.upgrade() {
             confirm(&context, confirmed);
         }
     });

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use remoting::resolver;
-use remoting::ticks;
+use remoting::{resolver, ticks};
 use replication::sync_set::SyncSet;
 use store::retention::Keep;
 use tokio::time::sleep;

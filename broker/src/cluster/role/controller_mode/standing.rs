@@ -8,8 +8,7 @@ use replication::sync_set::{SetChange, Stalled, SyncSet};
 
 use super::decide::decide_target_role;
 use crate::log::role::TargetRole;
-use crate::log::role::failover::Accepted;
-use crate::log::role::failover::RoleStatus;
+use crate::log::role::failover::{Accepted, RoleStatus};
 
 /// Whether a member can do the work of its assigned role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,8 +2,7 @@
 
 use std::io;
 
-use client::CallError;
-use client::RequestError;
+use client::{CallError, RequestError};
 
 use crate::cluster::table_sync::SyncError;
 

@@ -13,15 +13,13 @@ use store::set_aside::Kind as Kept;
 use store::{AppendLogError, QueueStarts};
 use tracing::warn;
 
-use super::Attempt;
-use super::SlaveContext;
 use super::rejoin::rejoin;
+use super::{Attempt, SlaveContext};
 use crate::base::clock::blocking;
 use crate::catalog::replay;
 use crate::cluster::followed_log::{Kind, reset_log, truncate_log};
 use crate::cluster::identity::member;
-use crate::cluster::role::slave::error::JoinError;
-use crate::cluster::role::slave::error::disk;
+use crate::cluster::role::slave::error::{JoinError, disk};
 use crate::cluster::table_sync::{MissingEntries, drop_deleted, sync_all};
 use crate::log::role::link::SlaveLink;
 use crate::messaging::takeover::position::Position;

@@ -9,12 +9,11 @@ use replication::sync_state::SyncState;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{debug, warn};
 
-use super::Attempt;
-use super::SlaveContext;
 use super::error::JoinError;
 use super::java::JavaMaster;
 use super::join::{Joined, exchange_identities};
 use super::logging::StateLogger;
+use super::{Attempt, SlaveContext};
 use crate::cluster::followed_log::Kind;
 use crate::cluster::table_sync::{MissingEntries, SyncError, sync_all, sync_offsets};
 use crate::log::role::link::SlaveLink;

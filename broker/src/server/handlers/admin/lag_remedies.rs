@@ -7,8 +7,7 @@ use protocol::requests::{DeleteConsumerOffsets, SkipMessage};
 
 use crate::base::error::ResponseError;
 use crate::catalog::tables::topics::queues_in_use;
-use crate::messaging::consumption::cascade;
-use crate::messaging::consumption::{backlog, lag, skipped};
+use crate::messaging::consumption::{backlog, cascade, lag, skipped};
 use crate::messaging::subscriptions::read_history;
 use crate::server::broker::Broker;
 

@@ -11,6 +11,7 @@ use protocol::reasons::Warning;
 
 use crate::base::clock::now_ms;
 use crate::server::broker::Broker;
+use crate::server::metrics;
 
 /// Java's labels of the store latency buckets, each with its lower bound in seconds.
 const LATENCY_BUCKETS: [(&str, f64); 13] = [
@@ -71,7 +72,7 @@ pub fn info(broker: &Broker) -> KvTable {
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", broker.store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
-    for (key, value) in Warning::to_stats(&crate::server::metrics::warnings::all(broker)) {
+    for (key, value) in Warning::to_stats(&metrics::warnings::all(broker)) {
         put(key, value);
     }
     table
