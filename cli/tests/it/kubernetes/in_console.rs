@@ -65,6 +65,7 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
         total: 4,
         current: None,
         waiting_for: None,
+        waiting_reason: None,
     });
     let server = ApiServer::start(&crate::kubernetes::document(&[]), &observed);
     // A name server that closes every connection: Kubernetes matters most when the cluster is down.
