@@ -38,10 +38,9 @@ mod tests;
 mod topics;
 mod users;
 
-pub use claims::Claims;
 pub use observed::{
-    Acl, Backlog, Cluster, Group, Master, Password, PlanInput, Queries, QuotaSupport, Rule, Tables, Topic,
-    User,
+    Acl, Backlog, Claims, Cluster, Group, Master, Password, PlanInput, Queries, QuotaSupport, Rule, Tables,
+    Topic, User,
 };
 pub use outcome::{Outcome, Reason, SecretChange};
 

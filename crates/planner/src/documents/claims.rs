@@ -6,12 +6,12 @@
 //! topic or group.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use manifest::documents::{Document, Entity, Kind};
 
 use super::{
-    Call, Change, Cluster, PlanInput, Reason, Rejection, Rule, Tables, User, limits, quotas, record_name,
+    Call, Change, Claims, Cluster, PlanInput, Reason, Rejection, Rule, Tables, User, limits, quotas,
+    record_name,
 };
 
 const RETRY: &str = "%RETRY%";
@@ -22,33 +22,7 @@ const TRACES: &str = "RMQ_SYS_TRACE_TOPIC";
 const MQTT_TOPIC: &str = "MQTT";
 const TOOLS_GROUP: &str = "TOOLS_CONSUMER";
 
-/// The owning namespace of each entity, unless that is the cluster's namespace. Serialized as lines such as
-/// `topic orders shop`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Claims(BTreeMap<Entity, String>);
-
 impl Claims {
-    /// Parses the serialized claims. Malformed lines are ignored.
-    pub fn read(text: &str) -> Claims {
-        let claim = |line: &str| {
-            let [noun, name, namespace] = line.split_whitespace().collect::<Vec<_>>()[..] else {
-                return None;
-            };
-            let kind = Kind::ALL.into_iter().find(|kind| kind.noun() == noun)?;
-            Some((Entity::new(kind, name), namespace.to_owned()))
-        };
-        Claims(text.lines().filter_map(claim).collect())
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns the namespace of each claim.
-    pub fn namespaces(&self) -> impl Iterator<Item = &String> {
-        self.0.values()
-    }
-
     fn is_owned_by(&self, namespace: &str, entity: &Entity) -> bool {
         self.0.get(entity).is_some_and(|holder| holder == namespace)
     }
@@ -84,12 +58,6 @@ impl Claims {
         let deny_all = Rule { allows: false, actions: ["All".to_owned()].into(), sources: BTreeSet::new() };
         user.acl.default.insert("*".to_owned(), deny_all);
         removed
-    }
-}
-
-impl fmt::Display for Claims {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|(entity, namespace)| writeln!(out, "{entity} {namespace}"))
     }
 }
 

@@ -7,7 +7,6 @@ use std::ops::Range;
 use manifest::cluster::{NamespaceLimits, QuotaValues};
 use manifest::documents::{Document, Documents, Entity, Kind, SecretData, Spec};
 
-use super::Claims;
 use crate::observed::GroupState;
 
 /// The documents of a cluster and the observed state that they are compared with.
@@ -237,5 +236,39 @@ impl Tables {
             Kind::Group => self.groups.contains_key(&entity.name),
             Kind::User => self.users.contains_key(&entity.name),
         }
+    }
+}
+
+/// The owning namespace of each entity, unless that is the cluster's namespace. Serialized as lines such as
+/// `topic orders shop`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Claims(pub(super) BTreeMap<Entity, String>);
+
+impl Claims {
+    /// Parses the serialized claims. Malformed lines are ignored.
+    pub fn read(text: &str) -> Claims {
+        let claim = |line: &str| {
+            let [noun, name, namespace] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+                return None;
+            };
+            let kind = Kind::ALL.into_iter().find(|kind| kind.noun() == noun)?;
+            Some((Entity::new(kind, name), namespace.to_owned()))
+        };
+        Claims(text.lines().filter_map(claim).collect())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the namespace of each claim.
+    pub fn namespaces(&self) -> impl Iterator<Item = &String> {
+        self.0.values()
+    }
+}
+
+impl fmt::Display for Claims {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|(entity, namespace)| writeln!(out, "{entity} {namespace}"))
     }
 }
