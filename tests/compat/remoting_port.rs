@@ -64,7 +64,8 @@ fn check_client(version: &str, security: Security) {
         .args(["--except", "vip-channel-send"])
         .args(std::env::var("CLIENTS_ONLY").into_iter().flat_map(|names| ["--only".to_owned(), names]));
     if security == Security::Enforced {
-        run.env("LOAD_USER", format!("{USER}:{PASSWORD}")).env("CLIENTS_APPLICATION", APPLICATION.join(":"));
+        run.env("CLIENTS_ADMINISTRATOR", format!("{USER}:{PASSWORD}"))
+            .env("CLIENTS_APPLICATION", APPLICATION.join(":"));
     }
 
     assert!(run.status().unwrap().success(), "{version}, {security:?}");

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use testkit::campaign::{seed, size};
 use testkit::timed::is_timed;
+use tests::application_ledger::progress::Counts;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name, restarts};
 use crate::install::SYSTEM;
 use crate::kube::{Kube, during, script, until};
-use crate::load::{Ledger, Load, Options};
+use crate::load::{Load, Options};
 use crate::say;
 
 /// Longest allowed gap between acknowledgements while no broker is affected.
@@ -35,7 +36,7 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
             hit(&cluster);
             wait_until_recovered(&cluster);
             load.until("messages flow", LONG, traffic_resumed(&load.status()));
-            let Ledger { silence, failed, .. } = load.status();
+            let Counts { silence, failed, .. } = load.status();
             let text =
                 format!("{what} {:.0} s (silence {} ms)", begin.elapsed().as_secs_f64(), silence.as_millis());
             say!("kills", "{text}, {failed} sends failed so far");
@@ -178,7 +179,7 @@ fn max_silence() -> Duration {
     if is_timed() { MAX_ACK_GAP } else { api_downtime() / 2 }
 }
 
-fn assert_clients_unaffected(load: &Load, marked: &Ledger, what: &str) {
+fn assert_clients_unaffected(load: &Load, marked: &Counts, what: &str) {
     let now = load.status();
     assert_eq!(now.failed, marked.failed, "sends failed while {what}: {:?}", now.failures);
     assert!(now.silence < max_silence(), "no acknowledgement for {:?} while {what}", now.silence);
@@ -195,7 +196,7 @@ fn wait_until_recovered(cluster: &Cluster<'_>) {
 }
 
 /// Returns a predicate that holds once 200 more messages are acknowledged and the consumer has nearly caught up.
-fn traffic_resumed(before: &Ledger) -> impl Fn(&Ledger) -> bool + use<> {
+fn traffic_resumed(before: &Counts) -> impl Fn(&Counts) -> bool + use<> {
     let acknowledged = before.acknowledged;
     move |now| now.acknowledged >= acknowledged + 200 && now.missing < 100
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 pub use tests::command::output as run;
 
 /// Each poll costs the API server a few milliseconds.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The scenarios start `kubectl` hundreds of times. With Go's default, each collects garbage several times.
 const KUBECTL_GOGC: &str = "800";

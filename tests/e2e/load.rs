@@ -1,32 +1,32 @@
-//! Runs the official Java client in a pod, continuously sending and consuming. Its ledger (`Load.java` in
-//! tests/compat/clients) records what was acknowledged and consumed.
+//! Runs the ledger at the application in a pod, with one producer and one consumer of the official Java client
+//! (`LoadClients.java`). Its input and output bypass the API server and the network.
 
-use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
-use std::time::Duration;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::{Mutex, MutexGuard};
+use std::time::{Duration, Instant};
 
-use serde_json::Value;
 use testkit::campaign::size;
+use tests::application_ledger::progress::Counts;
+use tests::application_ledger::report::Repeats;
+use tests::application_ledger::workload::Workload;
 
-use crate::kube::{Kube, until};
+use crate::cluster::is_ready;
+use crate::kube::{Kube, POLL_INTERVAL, script, until};
 
-/// Timeout for the first messages: the JVM starts on a busy machine, fetches routes, and the consumer gets its queues
-/// at the next rebalance (20 s).
+const POD: &str = "load";
+/// The scenarios leave this node alone.
+const NODE: u32 = 3;
+/// Timeout for the pod, and for the first messages: the consumer may get its queues only at the next rebalance (20 s).
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout for consuming the backlog, allowing for a rebalance, a queue lock and a stuck pull.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Options of the load pod.
 pub struct Options<'a> {
-    /// The pod's name.
-    pub name: &'a str,
-    /// `4.9.8` or `5.3.3`.
-    pub client: &'a str,
-    /// Messages per second.
-    pub rate: u32,
-    /// Its node: one that the scenario leaves alone.
-    pub node: u32,
+    /// The time between two messages.
+    pub interval: Duration,
     /// Without it the client signs nothing and uses plain text.
     pub login: Option<Login<'a>>,
 }
@@ -44,7 +44,8 @@ impl Login<'_> {
     fn yaml(&self) -> (String, String) {
         let Login { client_config, user, password } = self;
         let variables = format!(
-            ", {{ name: LOAD_USER, value: \"{user}:{password}\" }}, {{ name: JAVA_TOOL_OPTIONS, value: \"-Dtls.enable=true \
+            ", {{ name: LEDGER_USER, value: \"{user}:{password}\" }}, {{ name: LEDGER_ADMINISTRATOR, value: \"{user}:{password}\" }}, \
+             {{ name: JAVA_TOOL_OPTIONS, value: \"-Dtls.enable=true \
              -Dtls.test.mode.enable=false -Dtls.client.authServer=true -Dtls.client.trustCertPath=/trust/ca.crt\" }}"
         );
         let volume = format!(
@@ -58,7 +59,7 @@ impl Login<'_> {
 
 impl Default for Options<'_> {
     fn default() -> Self {
-        Options { name: "load", client: "5.3.3", rate: size(100, 200), node: 3, login: None }
+        Options { interval: Duration::from_millis(size(10, 5)), login: None }
     }
 }
 
@@ -66,45 +67,16 @@ impl Options<'_> {
     /// For scenarios that run side by side. The client and the unoptimised brokers spend about 5 ms of CPU time on each
     /// message, so the rate decides what a scenario costs while it waits.
     pub fn light() -> Self {
-        Options { rate: size(20, 50), ..Options::default() }
+        Options { interval: Duration::from_millis(size(50, 20)), ..Options::default() }
     }
 }
 
 /// Handle to a running load pod.
 pub struct Load {
-    address: String,
-    what: String,
-}
-
-/// Counters reported by the load pod.
-#[derive(Debug, Clone)]
-pub struct Ledger {
-    /// Sends without a result yet.
-    pub open: u64,
-    /// Sends acknowledged with `SEND_OK`.
-    pub acknowledged: u64,
-    /// Sends that were stored but reported a flush or replication failure.
-    pub late: u64,
-    /// Failed, after the client's own retries.
-    pub failed: u64,
-    /// Distinct queue positions consumed.
-    pub consumed: u64,
-    /// Acknowledged and not consumed so far.
-    pub missing: u64,
-    /// Consumed more than once.
-    pub repeated: u64,
-    /// Conflicting messages at one position, or messages that were never sent.
-    pub unexpected: u64,
-    /// The longest send since the mark.
-    pub longest: Duration,
-    /// The longest time without an acknowledgement since the mark.
-    pub silence: Duration,
-    /// Why sends failed, and how often.
-    pub failures: Vec<String>,
-    /// Sample positions of missing messages.
-    pub some_missing: String,
-    /// For each broker: acknowledged, consumed.
-    pub brokers: BTreeMap<String, (u64, u64)>,
+    workload: Mutex<Workload>,
+    namespace: String,
+    /// Holds the record. It is kept if the scenario fails.
+    dir: PathBuf,
 }
 
 impl Load {
@@ -113,138 +85,112 @@ impl Load {
     /// # Panics
     /// When they do not.
     pub fn start(kube: &Kube, namespace: &str, name_servers: &str, options: &Options<'_>) -> Load {
-        let Options { name, client, rate, node, login } = options;
-        let (variables, volume) = login.as_ref().map(Login::yaml).unwrap_or_default();
-        let metadata = format!("name: {name}, labels: {{ app: load }}");
-        let more = format!(
-            "    name: load
-    env: [ {{ name: MAIN, value: acceptance.Load }}, {{ name: HEAP, value: 256m }}{variables} ]
-    command: [ clients, {client}, --namesrv, \"{name_servers}\", --topic, {name}, --rate, \"{rate}\" ]
-{volume}  nodeSelector: {{ kubernetes.io/hostname: node{node} }}
-"
-        );
-        kube.apply(namespace, &client_pod(&metadata, &more));
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        let what = format!("load {namespace}/{name}");
-        let address = until(&format!("{what} has an address"), START_TIMEOUT, || {
-            let ip = kube.get(&path).and_then(|pod| Some(pod["status"]["podIP"].as_str()?.to_owned()));
-            ip.map(|ip| format!("{ip}:7000")).ok_or_else(|| "it has none".to_owned())
-        });
-        let ended = || kube.get(&path).is_some_and(|pod| pod["status"]["phase"] == "Failed");
-        let load = Load { address, what };
-        until(&format!("messages of {} flow", load.what), START_TIMEOUT, || {
-            assert!(!ended(), "{} ended; its log says why", load.what);
-            let ledger = load.try_command("status").map_err(|e| e.to_string())?;
-            let flows = ledger.acknowledged >= 50 && ledger.consumed >= 50;
-            flows.then_some(()).ok_or_else(|| format!("{ledger:?}"))
+        start_pod(kube, namespace, options.login.as_ref());
+
+        let dir =
+            tempfile::Builder::new().prefix("gantry-load-").tempdir().expect("a temporary directory").keep();
+        let interval_ms = options.interval.as_millis().to_string();
+        let mut command = exec(namespace, POD);
+        command.args(["clients", "ledger", name_servers, "none", &interval_ms, "load"]);
+        let workload = Mutex::new(Workload::start(command, &dir));
+
+        let load = Load { workload, namespace: namespace.to_owned(), dir };
+        load.until("messages flow", START_TIMEOUT, |counts| {
+            counts.acknowledged >= 50 && counts.consumed >= 50
         });
         load
     }
 
-    /// Returns the ledger.
-    pub fn status(&self) -> Ledger {
-        self.command("status")
+    /// Returns the counts so far.
+    pub fn status(&self) -> Counts {
+        self.workload().progress().counts()
     }
 
-    /// Resets the longest send and the longest acknowledgement gap, and returns the ledger.
-    pub fn mark(&self) -> Ledger {
-        self.command("mark")
+    /// Resets the longest send and the longest acknowledgement gap, and returns the counts.
+    pub fn mark(&self) -> Counts {
+        let mut workload = self.workload();
+        let progress = workload.progress();
+        progress.mark();
+        progress.counts()
     }
 
     /// Pauses the consumer without shutting down its client.
     pub fn pause_consumer(&self) {
-        self.command("hold");
+        self.workload().suspend_consumer();
+        // The workload executes its commands in order, so it has paused when it responds.
+        self.status();
     }
 
     /// Resumes the paused consumer.
     pub fn resume_consumer(&self) {
-        self.command("read");
+        self.workload().resume_consumer();
     }
 
-    /// Waits until `condition` holds for the ledger.
-    pub fn until(&self, what: &str, limit: Duration, condition: impl Fn(&Ledger) -> bool) -> Ledger {
-        until(&format!("{}: {what}", self.what), limit, || {
-            let ledger = self.try_command("status").map_err(|e| e.to_string())?;
-            condition(&ledger).then(|| ledger.clone()).ok_or_else(|| format!("{ledger:?}"))
+    /// Waits until `condition` holds for the counts.
+    pub fn until(&self, what: &str, limit: Duration, condition: impl Fn(&Counts) -> bool) -> Counts {
+        until(&format!("load in {}: {what}", self.namespace), limit, || {
+            let counts = self.status();
+            if condition(&counts) { Ok(counts) } else { Err(format!("{counts:?}")) }
         })
     }
 
-    /// Stops sending, waits until everything that was acknowledged is consumed, and returns the ledger.
+    /// Stops sending, lets the consumer catch up, ends the clients, and returns the counts.
     ///
     /// # Panics
-    /// When an acknowledged message is not consumed, or an unexpected one is.
-    pub fn verify(&self) -> Ledger {
-        self.command("stop");
-        let ledger =
-            until(&format!("{}: everything acknowledged is consumed", self.what), CATCH_UP_TIMEOUT, || {
-                let ledger = self.try_command("status").map_err(|e| e.to_string())?;
-                match ledger.open + ledger.missing {
-                    0 => Ok(ledger),
-                    _ => Err(format!("at {}: {ledger:?}", ledger.some_missing)),
-                }
-            });
-        assert_eq!(
-            ledger.unexpected, 0,
-            "{}: unsent messages, or two at one position: {ledger:?}",
-            self.what
-        );
-        assert!(ledger.acknowledged > 0, "{}: nothing was acknowledged: {ledger:?}", self.what);
-        ledger
+    /// When the checker finds a fault in the record.
+    pub fn verify(&self) -> Counts {
+        self.workload().stop_producers();
+
+        // A timeout is left to the checker, which shows the history of the missing messages.
+        let started = Instant::now();
+        let mut counts = self.status();
+        while counts.missing > 0 && started.elapsed() < CATCH_UP_TIMEOUT {
+            std::thread::sleep(POLL_INTERVAL);
+            counts = self.status();
+        }
+
+        let failures = self.workload().finish_now(Repeats::Allowed);
+        assert!(failures.is_empty(), "load in {}: {}", self.namespace, failures.join("\n"));
+        counts
     }
 
-    fn command(&self, command: &str) -> Ledger {
-        until(&format!("{} responds", self.what), Duration::from_secs(30), || {
-            self.try_command(command).map_err(|e| e.to_string())
-        })
-    }
-
-    fn try_command(&self, command: &str) -> std::io::Result<Ledger> {
-        let mut stream = TcpStream::connect(&self.address)?;
-        stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-        writeln!(stream, "{command}")?;
-        let mut line = String::new();
-        BufReader::new(stream).read_line(&mut line)?;
-        Ok(Ledger::from_json(&serde_json::from_str(&line)?))
+    fn workload(&self) -> MutexGuard<'_, Workload> {
+        self.workload.lock().expect("a panic ends the scenario")
     }
 }
 
-impl Ledger {
-    fn from_json(json: &Value) -> Ledger {
-        let number = |name: &str| json[name].as_u64().unwrap_or_else(|| panic!("{name} in {json}"));
-        let brokers = json["brokers"].as_object().into_iter().flatten().map(|(name, broker)| {
-            let number = |field: &str| broker[field].as_u64().unwrap_or(0);
-            (name.clone(), (number("acknowledged"), number("consumed")))
-        });
-        let failures = json["failures"].as_array().into_iter().flatten();
-        Ledger {
-            open: number("open"),
-            acknowledged: number("acknowledged"),
-            late: number("late"),
-            failed: number("failed"),
-            consumed: number("consumed"),
-            missing: number("missing"),
-            repeated: number("repeated"),
-            unexpected: number("strange"),
-            longest: Duration::from_millis(number("longestMillis")),
-            silence: Duration::from_millis(number("silenceMillis")),
-            failures: failures.filter_map(|f| f.as_str().map(str::to_owned)).collect(),
-            some_missing: json["someMissing"].as_str().unwrap_or_default().to_owned(),
-            brokers: brokers.collect(),
+impl Drop for Load {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            println!("the record of the load in {} is in {}", self.namespace, self.dir.display());
+        } else {
+            fs::remove_dir_all(&self.dir).expect("the temporary directory is removable");
         }
     }
+}
 
-    /// Returns what one broker acknowledged.
-    pub fn acknowledged_by(&self, broker: &str) -> u64 {
-        self.brokers.get(broker).map_or(0, |(acknowledged, _)| *acknowledged)
-    }
+/// Creates the pod, and waits until commands can run in it.
+fn start_pod(kube: &Kube, namespace: &str, login: Option<&Login<'_>>) {
+    let (variables, volume) = login.map(Login::yaml).unwrap_or_default();
+    let more = format!(
+        "    name: load
+    env: [ {{ name: MAIN, value: ledger.Main }}, {{ name: HEAP, value: 256m }}{variables} ]
+{volume}  nodeSelector: {{ kubernetes.io/hostname: node{NODE} }}
+"
+    );
+    kube.apply(namespace, &client_pod(&format!("name: {POD}, labels: {{ app: load }}"), &more));
 
-    /// Formats the counters for the scenario's result line.
-    pub fn summary(&self) -> String {
-        let Ledger { acknowledged, consumed, failed, late, repeated, .. } = self;
-        format!(
-            "{acknowledged} acknowledged, 0 lost ({consumed} consumed, {repeated} again), {failed} failed, {late} late"
-        )
-    }
+    let path = format!("/api/v1/namespaces/{namespace}/pods/{POD}");
+    until(&format!("the load's pod in {namespace} runs"), START_TIMEOUT, || {
+        kube.get(&path).filter(is_ready).ok_or_else(|| "it is not ready".to_owned())
+    });
+}
+
+/// Returns a command that runs its further arguments in a pod.
+pub fn exec(namespace: &str, pod: &str) -> Command {
+    let mut command = script();
+    command.args(["exec", namespace, pod]);
+    command
 }
 
 /// Returns the manifest of a pod in which the official clients run once. `more` are lines of its container and, indented

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
 use protocol::requests::Fields;
+use tests::application_ledger::progress::Counts;
 use tests::connection::Connection;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name, uid};
 use crate::install::NEXT_VERSION;
 use crate::kube::{Kube, until};
-use crate::load::{Ledger, Load, Options};
+use crate::load::{Load, Options};
 use crate::say;
 
 /// Each of two masters waits a minute for producers to leave before it restarts. With the other pods, that is nearly
@@ -85,7 +86,7 @@ fn rolling_restart(cluster: &Cluster<'_>, load: &Load, spec: &str, prefix: &str)
         .into_iter()
         .filter(|(name, id)| !name.starts_with(prefix) && before.get(name) != Some(id));
     assert_eq!(other.count(), 0, "nothing else restarts");
-    let Ledger { failed, longest, silence, failures, .. } = load.status();
+    let Counts { failed, longest, silence, failures, .. } = load.status();
     assert_eq!(failed, marked.failed, "sends failed: {failures:?}");
     format!(
         "{} pods in {:.0} s, no failed send, the longest {} ms, at most {} ms without an acknowledgement",

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use tests::application_ledger::progress::Counts;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, during, until};
-use crate::load::{Ledger, Options};
+use crate::load::Options;
 use crate::say;
 
 /// Two route refreshes of a client plus a margin. The default of 60 s would only slow the scenario down.
@@ -24,7 +25,7 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     cluster.scale(3);
     cluster.until_settled(LONG);
     let written =
-        |broker: &'static str, more: u64| move |ledger: &Ledger| ledger.acknowledged_by(broker) >= more;
+        |broker: &'static str, more: u64| move |ledger: &Counts| ledger.acknowledged_by(broker) >= more;
     load.until("the second group takes messages", LONG, written("scale-broker-1", 50));
     load.until("the third group takes messages", LONG, written("scale-broker-2", 50));
     load.until("the new groups are read", LONG, |ledger| ledger.missing < 200);
@@ -70,8 +71,11 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
         }
     });
     let ledger = load.status();
-    let (acknowledged, consumed) = ledger.brokers["scale-broker-2"];
-    assert!(consumed >= acknowledged, "the group went before its messages were read: {ledger:?}");
+    let removed = ledger.brokers["scale-broker-2"];
+    assert!(
+        removed.consumed >= removed.acknowledged,
+        "the group went before its messages were read: {ledger:?}"
+    );
     until("its pods are gone", LONG, || {
         match cluster.pods("scale-broker-2").len() + usize::from(stateful_set(&cluster, 2).is_some()) {
             0 => Ok(()),

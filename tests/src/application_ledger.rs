@@ -3,7 +3,7 @@
 //!
 //! The [`workload`] writes a [`record`], from which the [`checker`] derives a [`report`]. [`outage`] measures a
 //! single fault, and [`keys`] the moves and pauses of keys. [`ordered`] has the schedules that run on any platform.
-//! [`restored`] compares a restored cluster with the record.
+//! [`restored`] compares a restored cluster with the record, and [`progress`] counts while the run continues.
 
 pub mod checker;
 pub mod keys;
@@ -12,6 +12,8 @@ mod order;
 pub mod ordered;
 pub mod outage;
 mod pauses;
+mod places;
+pub mod progress;
 pub mod record;
 pub mod report;
 pub mod restored;

@@ -14,8 +14,8 @@ use tests::application_ledger::workload::{Addresses, Workload};
 
 use super::rows::{Fault, Row};
 use crate::cluster::{Cluster, LONG, is_ready};
-use crate::kube::{script, until};
-use crate::load::client_pod;
+use crate::kube::until;
+use crate::load::{client_pod, exec};
 
 /// The mean time between two messages of a producer. A pause is too long by up to the time to visit each queue.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -201,12 +201,6 @@ pub fn ledger_command(cluster: &Cluster<'_>, pod: &str, interval: Duration) -> C
 
     let mut command = exec(&cluster.namespace, pod);
     command.args(["clients", "ledger", &name_servers, &proxy, &interval.as_millis().to_string()]);
-    command
-}
-
-fn exec(namespace: &str, pod: &str) -> Command {
-    let mut command = script();
-    command.args(["exec", namespace, pod]);
     command
 }
 

@@ -5,10 +5,20 @@ use std::collections::BTreeMap;
 use super::messages::{Message, Messages, Receipts};
 use super::record::{Entry, Record, SendKind};
 use super::report::{ConsumerReport, Finding, ProducerReport, Report};
-use super::{order, pauses};
+use super::{order, pauses, places};
+
+const SHOWN_VIOLATIONS: usize = 10;
 
 /// Checks a record. An unfinished one gets a report too, which has a defect.
 pub fn check(record: &Record<'_>) -> Report {
+    let mut report = check_running(record, usize::MAX);
+    report.defects.splice(..0, record.incompleteness().map(str::to_owned));
+    report
+}
+
+/// Checks the record of a run that continues. Only the messages that were acknowledged in its first `due_lines` lines can
+/// be undelivered.
+pub fn check_running(record: &Record<'_>, due_lines: usize) -> Report {
     let messages = Messages::of(record);
     let mut report = Report::default();
 
@@ -17,7 +27,7 @@ pub fn check(record: &Record<'_>) -> Report {
             Entry::Producer { name, .. } => report.producers.push(check_producer(record, name)),
             Entry::Consumer { group, topic } => {
                 let of_topic = Vec::from_iter(messages.all.iter().filter(|message| message.topic == topic));
-                report.consumers.push(check_consumer(record, group, &of_topic));
+                report.consumers.push(check_consumer(record, group, &of_topic, due_lines));
             }
             _ => {}
         }
@@ -42,12 +52,18 @@ fn check_producer(record: &Record<'_>, name: &str) -> ProducerReport {
     }
 }
 
-fn check_consumer(record: &Record<'_>, group: &str, messages: &[&Message<'_>]) -> ConsumerReport {
-    let of_single_messages = messages
-        .iter()
-        .flat_map(|message| findings(message, message.receipts(group)).map(|finding| (finding, message.id)));
+fn check_consumer(
+    record: &Record<'_>,
+    group: &str,
+    messages: &[&Message<'_>],
+    due_lines: usize,
+) -> ConsumerReport {
+    let of_single_messages = messages.iter().flat_map(|message| {
+        findings(message, message.receipts(group), due_lines).map(|finding| (finding, message.id))
+    });
+    let of_several = order::overtakers(messages, group).into_iter().chain(places::misplaced(messages, group));
     let mut found = BTreeMap::<Finding, Vec<String>>::new();
-    for (finding, id) in of_single_messages.chain(order::overtakers(messages, group)) {
+    for (finding, id) in of_single_messages.chain(of_several) {
         found.entry(finding).or_default().push(id.to_owned());
     }
 
@@ -61,8 +77,13 @@ fn check_consumer(record: &Record<'_>, group: &str, messages: &[&Message<'_>]) -
     }
 }
 
-fn findings(message: &Message<'_>, receipts: &Receipts) -> impl Iterator<Item = Finding> + use<> {
-    let is_undelivered = message.is_promised() && receipts.first_success.is_none() && !receipts.is_dead;
+fn findings(
+    message: &Message<'_>,
+    receipts: &Receipts,
+    due_lines: usize,
+) -> impl Iterator<Item = Finding> + use<> {
+    let is_due = message.is_promised() && message.acknowledged_at.is_some_and(|at| at < due_lines);
+    let is_undelivered = is_due && receipts.first_success.is_none() && !receipts.is_dead;
     let is_uncommitted = message.kind == SendKind::Transaction
         && receipts.deliveries.first().is_some_and(|first| message.committed_at.is_none_or(|at| at > *first));
     let is_repeated = receipts.first_success.is_some_and(|first| receipts.deliveries.last() != Some(&first));
@@ -89,9 +110,10 @@ fn repeat_after_ack(message: &Message<'_>, receipts: &Receipts) -> Option<Findin
     (earlier().count() >= copies).then_some(Finding::RepeatedAfterAsyncAck)
 }
 
-/// Returns the reasons why a run proves nothing, even without a finding.
+/// Returns the reasons why a run fails, even without a finding.
 fn defects(record: &Record<'_>, messages: &Messages<'_>, report: &Report) -> Vec<String> {
-    let mut defects = Vec::from_iter(record.incompleteness().map(str::to_owned));
+    let violations = record.lines.iter().filter(|line| line.entry == Entry::Violation);
+    let mut defects = Vec::from_iter(violations.take(SHOWN_VIOLATIONS).map(|line| line.text.to_owned()));
     if report.producers.is_empty() || report.consumers.is_empty() {
         defects.push("the record declares no producer or no consumer".to_owned());
     }

@@ -10,7 +10,10 @@ pub struct Message<'a> {
     pub id: &'a str,
     pub topic: &'a str,
     pub kind: SendKind<'a>,
-    pub is_acknowledged: bool,
+    /// The line at which it was first acknowledged.
+    pub acknowledged_at: Option<usize>,
+    /// The place in that acknowledgement, if the producer records it.
+    pub acknowledged_place: Option<Place<'a>>,
     /// The line at which its transaction committed.
     pub committed_at: Option<usize>,
     /// Its stored copies, as far as any consumer has seen them. A producer's retry can store a second one.
@@ -49,7 +52,7 @@ pub struct Messages<'a> {
 impl Message<'_> {
     /// Returns whether every consumer group of its topic must get it.
     pub fn is_promised(&self) -> bool {
-        self.is_acknowledged && (self.kind != SendKind::Transaction || self.committed_at.is_some())
+        self.acknowledged_at.is_some() && (self.kind != SendKind::Transaction || self.committed_at.is_some())
     }
 
     pub fn receipts(&self, group: &str) -> &Receipts {
@@ -80,7 +83,10 @@ impl<'a> Messages<'a> {
                         messages.add(id, topic, kind);
                     }
                 }
-                Entry::Sent { id, .. } => messages.update(id, |message| message.is_acknowledged = true),
+                Entry::Sent { id, place, .. } => messages.update(id, |message| {
+                    message.acknowledged_at.get_or_insert(at);
+                    message.acknowledged_place = place;
+                }),
                 Entry::Commit { id } => messages.update(id, |message| message.committed_at = Some(at)),
                 Entry::Rollback { id } => messages.update(id, |message| message.committed_at = None),
                 Entry::Delivery { group, id, place, is_consumed } => {
@@ -109,7 +115,8 @@ impl<'a> Messages<'a> {
             id,
             topic,
             kind,
-            is_acknowledged: false,
+            acknowledged_at: None,
+            acknowledged_place: None,
             committed_at: None,
             places: BTreeSet::new(),
             receipts: BTreeMap::new(),

@@ -33,7 +33,7 @@ pub fn overtakers<'a>(messages: &[&Message<'a>], group: &str) -> Vec<(Finding, &
         }
 
         // A send that was not acknowledged may be stored at any later time.
-        if message.is_acknowledged {
+        if message.acknowledged_at.is_some() {
             let last = earlier.entry(queues).or_default();
             *last = at.max(*last);
         }

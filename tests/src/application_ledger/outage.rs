@@ -70,7 +70,7 @@ impl<'a> Period<'a> {
     /// Returns the effect on a producer.
     pub fn producer(&self, name: &str, brokers: &[String]) -> Effect {
         let progress = self.progress(|entry| match entry {
-            Entry::Sent { producer, id } if producer == name => Some((id, self.only_queue(id)?)),
+            Entry::Sent { producer, id, .. } if producer == name => Some((id, self.only_queue(id)?)),
             _ => None,
         });
         let pause = |broker: &str| {

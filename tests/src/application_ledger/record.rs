@@ -1,17 +1,19 @@
-//! Parses the record of a run, which `tests/compat/ledger/src` writes. Each line starts with its time in ms since 1970.
+//! Parses the record of a run, which a workload such as `tests/compat/ledger/src` writes. Each line starts with its time in ms since 1970.
 //!
 //! | Line | Meaning |
 //! |---|---|
 //! | `producer NAME TOPIC`, `consumer GROUP TOPIC` | declares a client |
 //! | `start`, `stop` | the producers start; they are told to stop |
 //! | `send PRODUCER ID plain\|transaction\|ordered KEY` | precedes the first attempt to send a message |
-//! | `sent PRODUCER ID`, `unsent PRODUCER ID` | an attempt was acknowledged; it failed, but the message may be stored |
+//! | `sent PRODUCER ID [PLACE]` | an attempt was acknowledged. A `PLACE` also asks for the checks of places in its topic |
+//! | `unsent PRODUCER ID [STATUS]` | it failed, but the message may be stored. A `STATUS` says that it is stored, but not durable |
 //! | `commit ID`, `rollback ID` | the decision of the local transaction, before the cluster learns it |
 //! | `consumed GROUP ID PLACE`, `failed GROUP ID PLACE` | a delivery. `PLACE` is `BROKER/QUEUE@OFFSET` in the topic, or `-` |
 //! | `acked GROUP ID` | a simple consumer's `ack()` has succeeded |
 //! | `acks sync\|async` | how the cluster replicates from now on; `sync` at first |
 //! | `offline GROUP`, `online GROUP` | the group's consumer begins to close, or to start |
 //! | `dead GROUP ID`, `audited` | a dead letter; the end of a complete list of them, which replaces earlier lists |
+//! | `violation TEXT` | a client saw what its test forbids, such as a failed receive |
 //! | `event TEXT`, `note TEXT` | what the test did; what a client reported. Both are only for the reader |
 //! | `end LINES` | the last line, with the number of lines before it |
 
@@ -31,7 +33,7 @@ pub(super) struct Line<'a> {
     pub time: Duration,
     pub entry: Entry<'a>,
     /// All but the time.
-    text: &'a str,
+    pub text: &'a str,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,8 +43,8 @@ pub(super) enum Entry<'a> {
     Start,
     Stop,
     Send { producer: &'a str, id: &'a str, kind: SendKind<'a> },
-    Sent { producer: &'a str, id: &'a str },
-    Unsent { producer: &'a str, id: &'a str },
+    Sent { producer: &'a str, id: &'a str, place: Option<Place<'a>> },
+    Unsent { producer: &'a str, id: &'a str, is_stored: bool },
     Commit { id: &'a str },
     Rollback { id: &'a str },
     Delivery { group: &'a str, id: &'a str, place: Option<Place<'a>>, is_consumed: bool },
@@ -52,6 +54,7 @@ pub(super) enum Entry<'a> {
     Online { group: &'a str },
     Dead { group: &'a str, id: &'a str },
     Audited,
+    Violation,
     Event,
     Note,
     End { lines: usize },
@@ -65,10 +68,16 @@ pub(super) enum SendKind<'a> {
 }
 
 /// Where one copy of a message is stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Place<'a> {
     pub queue: &'a str,
     pub queue_offset: u64,
+}
+
+impl<'a> Place<'a> {
+    pub fn broker_name(&self) -> &'a str {
+        self.queue.rsplit_once('/').map_or(self.queue, |(broker_name, _)| broker_name)
+    }
 }
 
 impl<'a> Record<'a> {
@@ -180,8 +189,10 @@ fn parse_line(line: &str) -> Option<Line<'_>> {
         ["send", producer, id, "ordered", key] => {
             Entry::Send { producer, id, kind: SendKind::Ordered { key } }
         }
-        ["sent", producer, id] => Entry::Sent { producer, id },
-        ["unsent", producer, id] => Entry::Unsent { producer, id },
+        ["sent", producer, id] => Entry::Sent { producer, id, place: None },
+        ["sent", producer, id, place] => Entry::Sent { producer, id, place: Some(parse_place(place)?) },
+        ["unsent", producer, id] => Entry::Unsent { producer, id, is_stored: false },
+        ["unsent", producer, id, _status] => Entry::Unsent { producer, id, is_stored: true },
         ["commit", id] => Entry::Commit { id },
         ["rollback", id] => Entry::Rollback { id },
         [result @ ("consumed" | "failed"), group, id, place] => {
@@ -194,6 +205,7 @@ fn parse_line(line: &str) -> Option<Line<'_>> {
         ["online", group] => Entry::Online { group },
         ["dead", group, id] => Entry::Dead { group, id },
         ["audited"] => Entry::Audited,
+        ["violation", ..] => Entry::Violation,
         ["event", ..] => Entry::Event,
         ["note", ..] => Entry::Note,
         ["end", lines] => Entry::End { lines: lines.parse().ok()? },

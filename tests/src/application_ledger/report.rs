@@ -20,6 +20,10 @@ pub enum Finding {
     DeadWithoutFailure,
     /// It was delivered although its transaction was rolled back, or had not committed yet.
     AfterRollback,
+    /// It was consumed, but never from the place with which it was acknowledged.
+    Moved,
+    /// It was acknowledged with, or delivered from, the place of an earlier message.
+    SharedPlace,
     /// It overtook an earlier message with the same key in the same queue.
     Reordered,
     /// It overtook one in another queue.
@@ -48,7 +52,7 @@ pub enum Repeats {
 pub struct Report {
     pub producers: Vec<ProducerReport>,
     pub consumers: Vec<ConsumerReport>,
-    /// Why the record proves nothing. Each fails the run.
+    /// Why the record proves nothing, and the violations that clients reported. Each fails the run.
     pub defects: Vec<String>,
 }
 
@@ -74,10 +78,12 @@ pub struct ConsumerReport {
 }
 
 impl Finding {
-    const ALL: [Finding; 8] = [
+    const ALL: [Finding; 10] = [
         Finding::Undelivered,
         Finding::DeadWithoutFailure,
         Finding::AfterRollback,
+        Finding::Moved,
+        Finding::SharedPlace,
         Finding::Reordered,
         Finding::ReorderedByMove,
         Finding::Repeated,
@@ -90,6 +96,8 @@ impl Finding {
             Finding::Undelivered => "undelivered",
             Finding::DeadWithoutFailure => "dead_without_failure",
             Finding::AfterRollback => "after_rollback",
+            Finding::Moved => "moved",
+            Finding::SharedPlace => "shared_place",
             Finding::Reordered => "reordered",
             Finding::ReorderedByMove => "reordered_by_move",
             Finding::Repeated => "repeated",
@@ -103,6 +111,8 @@ impl Finding {
             Finding::Undelivered
             | Finding::DeadWithoutFailure
             | Finding::AfterRollback
+            | Finding::Moved
+            | Finding::SharedPlace
             | Finding::Reordered
             | Finding::ReorderedByMove => true,
             Finding::RepeatedAfterSyncAck => repeats != Repeats::Allowed,

@@ -1,8 +1,8 @@
 //! Runs the Java application of `tests/compat/ledger/src`, and sends it commands. It needs only standard input and
-//! output, so the process can also be a command that runs it on another machine.
+//! output, so the process can also be a command that runs it on another machine, or another program with its commands.
 
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 use testkit::wait::{DEADLINE, poll};
 
 use super::checker::check;
+use super::progress::Progress;
 use super::record::{self, Record};
-use super::report::{Finding, Repeats};
+use super::report::{Finding, Repeats, Report};
 use crate::command::built_suite;
 use crate::process::KillOnDrop;
 
@@ -25,6 +26,9 @@ pub const OTHER_GROUPS: [&str; 7] =
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const AUDIT_INTERVAL: Duration = Duration::from_secs(3);
+/// A JVM may start on a busy machine, and wait for a cluster that has only just become ready.
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+const ECHO_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Where the clients connect.
 #[derive(Debug, Clone)]
@@ -38,6 +42,11 @@ pub struct Workload {
     process: KillOnDrop,
     second: Option<KillOnDrop>,
     dir: PathBuf,
+    /// The record, at the first byte that [`Workload::progress`] has not read.
+    unread: File,
+    /// What it has read after the last line feed.
+    partial_line: Vec<u8>,
+    progress: Progress,
 }
 
 /// Returns the command that runs the application on this machine. Each producer sends one message per `interval` on
@@ -54,9 +63,16 @@ impl Workload {
     pub fn start(command: Command, dir: &Path) -> Workload {
         let process = spawn(command, &dir.join("record"), &dir.join("workload.log"));
 
-        let mut workload = Workload { process, second: None, dir: dir.to_owned() };
-        workload
-            .wait_for_record("every consumer group to read every queue", |text| text.contains(" start\n"));
+        let mut workload = Workload {
+            process,
+            second: None,
+            dir: dir.to_owned(),
+            unread: File::open(dir.join("record")).expect("the record exists"),
+            partial_line: Vec::new(),
+            progress: Progress::default(),
+        };
+        let has_started = |text: &str| text.contains(" start\n");
+        workload.wait_for_record("every consumer group to read every queue", START_TIMEOUT, has_started);
         workload
     }
 
@@ -99,6 +115,28 @@ impl Workload {
         self.send(&format!("lag {group} {}", broker_names.join(" ")));
     }
 
+    /// Stops the pulls of the load's consumer, which stays connected.
+    pub fn suspend_consumer(&mut self) {
+        self.send("suspend");
+    }
+
+    /// Continues the pulls of the load's consumer.
+    pub fn resume_consumer(&mut self) {
+        self.send("resume");
+    }
+
+    /// Returns the progress of the load, with all that happened before this call.
+    pub fn progress(&mut self) -> &mut Progress {
+        self.send("note poll");
+        poll("the workload to respond", DEADLINE, ECHO_INTERVAL, || {
+            self.assert_running();
+            let lines = self.read_new_lines();
+            self.progress.add(&Record::parse(&lines).expect("the workload writes valid lines"));
+            lines.contains(" note poll\n")
+        });
+        &mut self.progress
+    }
+
     /// Adds what the test does to the record.
     pub fn record_event(&mut self, text: &str) {
         self.send(&format!("event {text}"));
@@ -118,20 +156,37 @@ impl Workload {
     /// `report.json`, and returns why the run fails.
     #[must_use]
     pub fn finish(&mut self, repeats: Repeats) -> Vec<String> {
-        self.send("stop");
+        self.stop_producers();
         self.catch_up();
 
+        let (report, failures) = self.end(repeats);
+        println!("{report}");
+        fs::write(self.dir.join("report.json"), format!("{}\n", report.json()))
+            .expect("the test directory is writable");
+        failures
+    }
+
+    /// Stops the producers. The workload executes the next command once every send has its result.
+    pub fn stop_producers(&mut self) {
+        self.send("stop");
+    }
+
+    /// Checks the record of stopped producers without waiting for the consumers, and returns why the run fails.
+    #[must_use]
+    pub fn finish_now(&mut self, repeats: Repeats) -> Vec<String> {
+        self.send("audit");
+        self.end(repeats).1
+    }
+
+    fn end(&mut self, repeats: Repeats) -> (Report, Vec<String>) {
         drop(self.process.stdin.take());
         poll("the workload to end", DEADLINE, POLL_INTERVAL, || self.has_ended());
 
         let text = self.read_record();
         let record = Record::parse(&text).expect("the workload writes valid lines");
         let report = check(&record);
-        println!("{report}");
-        fs::write(self.dir.join("report.json"), format!("{}\n", report.json()))
-            .expect("the test directory is writable");
-
-        report.failures(&record, repeats)
+        let failures = report.failures(&record, repeats);
+        (report, failures)
     }
 
     /// Returns when nothing is undelivered, or when nothing more has been delivered for [`DEADLINE`].
@@ -141,7 +196,8 @@ impl Workload {
 
         for audits in 1.. {
             self.send("audit");
-            let text = self.wait_for_record("the audit", |text| text.matches(" audited\n").count() == audits);
+            let text = self
+                .wait_for_record("the audit", DEADLINE, |text| text.matches(" audited\n").count() == audits);
             let record = Record::parse(&text).expect("the workload writes valid lines");
             let undelivered = check(&record).count(Finding::Undelivered);
 
@@ -161,11 +217,31 @@ impl Workload {
         writeln!(input, "{command}").expect("the workload runs; otherwise see workload.log");
     }
 
-    fn wait_for_record(&mut self, what: &str, is_there: impl Fn(&str) -> bool) -> String {
-        poll(what, DEADLINE, POLL_INTERVAL, || {
-            assert!(!self.has_ended(), "the workload has ended; see workload.log in {}", self.dir.display());
-            Some(self.read_record()).filter(|text| is_there(text))
+    fn wait_for_record(&mut self, what: &str, limit: Duration, is_there: impl Fn(&str) -> bool) -> String {
+        poll(what, limit, POLL_INTERVAL, || {
+            self.assert_running();
+            let text = self.read_record();
+            if is_there(&text) {
+                Ok(text)
+            } else {
+                Err(format!("the last line is {:?}", text.lines().last()))
+            }
         })
+    }
+
+    fn assert_running(&mut self) {
+        assert!(
+            !self.has_ended(),
+            "the workload in {} has ended:\n{}",
+            self.dir.display(),
+            self.read("workload.log")
+        );
+    }
+
+    fn read_new_lines(&mut self) -> String {
+        self.unread.read_to_end(&mut self.partial_line).expect("the record is readable");
+        let end = self.partial_line.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        String::from_utf8_lossy(self.partial_line.drain(..end).as_slice()).into_owned()
     }
 
     fn has_ended(&mut self) -> bool {

@@ -75,8 +75,8 @@ fn a_clean_record_passes() {
         "producers": [{ "name": "p", "acknowledged": 6, "failed": 1, "longest_pause_ms": 60 }],
         "consumers": [{
             "name": "c", "consumed": 4, "dead_letters": 1, "undelivered": 0, "dead_without_failure": 0,
-            "after_rollback": 0, "reordered": 0, "reordered_by_move": 0, "repeated": 0, "after_sync_ack": 0,
-            "after_async_ack": 0, "longest_pause_ms": 80,
+            "after_rollback": 0, "moved": 0, "shared_place": 0, "reordered": 0, "reordered_by_move": 0,
+            "repeated": 0, "after_sync_ack": 0, "after_async_ack": 0, "longest_pause_ms": 80,
         }],
         "defects": [],
     });
@@ -134,6 +134,55 @@ fn a_reordering_within_a_queue_fails() {
 fn a_reordering_across_queues_fails() {
     let text = edited(IN_ORDER, "consumed c second other/1@0\nconsumed c first b/1@0");
     assert_eq!(failures(&text, Repeats::Allowed), ["c: 1 reordered_by_move"]);
+}
+
+#[test]
+fn a_producer_that_records_places_has_them_checked() {
+    let cases: [(&str, &[&str]); 7] = [
+        ("sent p new b/2@0\nconsumed c new b/2@0", &[]),
+        // The client's own retry has stored a second copy.
+        ("consumed c new b/3@0\nsent p new b/2@0\nconsumed c new b/2@0", &[]),
+        ("sent p new b/2@0", &["c: 1 undelivered"]),
+        ("sent p new b/2@0\nconsumed c new b/3@0", &["c: 1 moved"]),
+        ("sent p new b/2@0\nconsumed c new b/2@0\nconsumed c unsure b/2@0", &["c: 1 shared_place"]),
+        ("sent p new b/2@0\nconsumed c new b/2@0\nconsumed c unsure b/0@0", &["c: 1 shared_place"]),
+        (
+            "sent p new b/2@0\nconsumed c new b/2@0\nsend p next plain\nsent p next b/2@0",
+            &["c: 1 undelivered", "c: 1 shared_place"],
+        ),
+    ];
+    for (lines, expected) in cases {
+        let text = before_stop(&format!("send p new plain\n{lines}"));
+        assert_eq!(failures(&text, Repeats::Allowed), expected, "{lines}");
+    }
+}
+
+#[test]
+fn a_place_may_be_used_twice_if_no_producer_records_places() {
+    assert_eq!(failures(&before_stop("consumed c unsure b/0@0"), Repeats::Allowed), [""; 0]);
+}
+
+#[test]
+fn a_message_that_is_stored_but_not_durable_may_be_lost() {
+    let text = before_stop("send p late plain\nunsent p late FLUSH_SLAVE_TIMEOUT");
+    assert_eq!(failures(&text, Repeats::Allowed), [""; 0]);
+}
+
+#[test]
+fn a_violation_that_a_client_reports_fails() {
+    let text = before_stop("violation a receive failed");
+    assert_eq!(failures(&text, Repeats::Allowed), ["violation a receive failed"]);
+}
+
+#[test]
+fn a_running_record_owes_only_the_messages_that_are_due() {
+    let text = finished(
+        "producer p T\nconsumer c T\nsend p a plain\nsent p a\nconsumed c a -\nsend p b plain\nsent p b",
+    );
+    let record = Record::parse(&text).unwrap();
+
+    assert_eq!(check_running(&record, 6).failures(&record, Repeats::Allowed), [""; 0]);
+    assert_eq!(check_running(&record, 7).count(Finding::Undelivered), 1);
 }
 
 #[test]

@@ -34,12 +34,12 @@ final class ChildProducer implements Sender.Call {
         List<String> command = new ArrayList<>();
         command.add(System.getProperty("java.home") + "/bin/java");
         command.addAll(ManagementFactory.getRuntimeMXBean().getInputArguments());
-        command.addAll(List.of("-cp", client + "/classes:" + client + "/lib/*", "Producer", addresses.remoting(), topic.title));
+        command.addAll(List.of("-cp", client + "/classes:" + client + "/lib/*", "Producer", addresses.remoting(), topic.title()));
         return new ChildProducer(command);
     }
 
     static ChildProducer go(Addresses addresses, Topic topic) throws Exception {
-        return new ChildProducer(List.of(suite().resolve("go-producer").toString(), addresses.nameServers(), topic.title));
+        return new ChildProducer(List.of(suite().resolve("go-producer").toString(), addresses.nameServers(), topic.title()));
     }
 
     @Override

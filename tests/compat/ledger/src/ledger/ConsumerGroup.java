@@ -35,12 +35,13 @@ final class ConsumerGroup {
     private int switches;
     private Tasks.Task close;
 
+    /** Without an SDK, the caller runs the consumer. */
     ConsumerGroup(String name, Topic topic, Sdk... sdks) {
         this.name = name;
         this.topic = topic;
         this.isOrderly = topic == Topic.ORDERED;
         this.sdks = List.of(sdks);
-        Journal.write("consumer", name, topic.title);
+        Journal.write("consumer", name, topic.title());
     }
 
     /** Makes the application process every message successfully. */
@@ -136,7 +137,7 @@ final class ConsumerGroup {
     }
 
     private void start() throws InterruptedException {
-        if (close == null) {
+        if (close == null && !sdks.isEmpty()) {
             Journal.write("online", name);
             close = Tasks.retry(name, () -> sdks.get(switches % sdks.size()).start(this));
         }

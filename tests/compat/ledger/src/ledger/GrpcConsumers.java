@@ -32,7 +32,7 @@ record GrpcConsumers(Addresses addresses) {
         PushConsumer consumer = SDK.newPushConsumerBuilder()
             .setClientConfiguration(addresses.grpc())
             .setConsumerGroup(group.name)
-            .setSubscriptionExpressions(Map.of(group.topic.title, FilterExpression.SUB_ALL))
+            .setSubscriptionExpressions(Map.of(group.topic.title(), FilterExpression.SUB_ALL))
             .setMessageListener(message -> group.process(id(message), ConsumerGroup.NO_PLACE) ? ConsumeResult.SUCCESS : ConsumeResult.FAILURE)
             .build();
         return consumer::close;
@@ -42,7 +42,7 @@ record GrpcConsumers(Addresses addresses) {
         SimpleConsumer consumer = SDK.newSimpleConsumerBuilder()
             .setClientConfiguration(addresses.grpc())
             .setConsumerGroup(group.name)
-            .setSubscriptionExpressions(Map.of(group.topic.title, FilterExpression.SUB_ALL))
+            .setSubscriptionExpressions(Map.of(group.topic.title(), FilterExpression.SUB_ALL))
             .setAwaitDuration(AWAIT)
             .build();
 

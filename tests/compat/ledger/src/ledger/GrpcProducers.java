@@ -30,7 +30,7 @@ final class GrpcProducers {
     static Producer start(Addresses addresses) throws InterruptedException {
         return Tasks.retry("setup", () -> SDK.newProducerBuilder()
             .setClientConfiguration(addresses.grpc())
-            .setTopics(Topic.PLAIN.title, Topic.ORDERED.title)
+            .setTopics(Topic.PLAIN.title(), Topic.ORDERED.title())
             .setTransactionChecker(GrpcProducers::check)
             .build());
     }
@@ -45,7 +45,7 @@ final class GrpcProducers {
     }
 
     private static MessageBuilder builder(Topic topic, Sender.Outgoing message) {
-        return SDK.newMessageBuilder().setTopic(topic.title).setBody(message.body());
+        return SDK.newMessageBuilder().setTopic(topic.title()).setBody(message.body());
     }
 
     private static void sendInTransaction(Producer producer, Sender.Outgoing message) throws ClientException {

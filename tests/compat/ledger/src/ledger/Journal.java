@@ -6,19 +6,22 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
+import java.util.regex.Pattern;
 
-/** Writes the record, whose format is in tests/src/application_ledger/record.rs. */
-final class Journal {
+/** Writes the record, whose format is in tests/src/application_ledger/record.rs. It needs no client, so any workload can use it. */
+public final class Journal {
     private static final FileOutputStream OUTPUT = new FileOutputStream(FileDescriptor.out);
     /** Times can be compared with the servers' logs and with other records, but do not follow a wall clock that jumps. */
     private static final Instant ORIGIN = Instant.now().minusNanos(System.nanoTime());
+    private static final Pattern SPACES = Pattern.compile("\\s+");
+    private static final int ERROR_LENGTH = 300;
     private static long lines;
 
     private Journal() { }
 
-    static synchronized void write(String... words) {
+    public static synchronized void write(String... words) {
         long timeMs = ORIGIN.plusNanos(System.nanoTime()).toEpochMilli();
-        String line = timeMs + " " + String.join(" ", words).replaceAll("\\s+", " ") + "\n";
+        String line = timeMs + " " + SPACES.matcher(String.join(" ", words)).replaceAll(" ") + "\n";
         try {
             OUTPUT.write(line.getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
@@ -27,14 +30,23 @@ final class Journal {
         lines++;
     }
 
+    public static String place(String brokerName, int queueId, long queueOffset) {
+        return brokerName + "/" + queueId + "@" + queueOffset;
+    }
+
     /** Records an error that a client reported, which may explain a pause. */
     static void error(String subject, Throwable error) {
+        Throwable cause = error.getCause();
+        write("note", subject, cause == null ? shorten(error) : shorten(error) + " caused by " + shorten(cause));
+    }
+
+    private static String shorten(Throwable error) {
         String text = error.toString();
-        write("note", subject, text.substring(0, Math.min(text.length(), 300)));
+        return text.substring(0, Math.min(text.length(), ERROR_LENGTH));
     }
 
     /** Exits with the lock held, so that no line follows the last one. */
-    static synchronized void endAndExit() {
+    public static synchronized void endAndExit() {
         write("end", Long.toString(lines));
         Runtime.getRuntime().halt(0);
     }

@@ -13,13 +13,15 @@ import java.util.Map;
  * Arguments: the name servers, the proxy's endpoints, and the mean time in ms between two messages of a producer.
  * They may be followed by a time in ms and the names of {@link NamedClients}, which then start that far apart instead.
  * Or they are followed by "keys" and a {@link Topic}, for ordered producers in every language. The time is then that of one key.
+ * Or they are followed by "load", for the {@link LoadClients}.
  * Each line of input is a command, and the end of input ends the record.
  *
  * <pre>
  * offline GROUP, online GROUP   closes or starts the group's consumer
  * switch GROUP                  replaces it with a consumer of the group's other SDK
  * lag GROUP [BROKER...]         keeps its consumer some seconds behind on these broker groups, and on no other
- * event TEXT, acks sync|async   are copied to the record
+ * suspend, resume               stops or continues the pulls of the load's consumer, which stays connected
+ * event TEXT, note TEXT         are copied to the record, as is acks sync|async
  * stop                          stops the producers, and starts all consumers that are offline
  * audit                         lists the dead letters
  * </pre>
@@ -32,6 +34,7 @@ public final class Main {
     private final Addresses addresses;
     private final Map<String, ConsumerGroup> groups = new LinkedHashMap<>();
     private final List<Sender> senders = new ArrayList<>();
+    private LoadClients load;
 
     private Main(Addresses addresses) {
         this.addresses = addresses;
@@ -47,7 +50,9 @@ public final class Main {
             if (arguments.length == 3) {
                 main.startAll(intervalMs);
             } else if (arguments[3].equals("keys")) {
-                main.startKeys(intervalMs, Topic.valueOf(arguments[4]));
+                main.startKeys(intervalMs, Topic.shared(arguments[4]));
+            } else if (arguments[3].equals("load")) {
+                main.startLoad(intervalMs);
             } else {
                 main.startNamed(intervalMs, Long.parseLong(arguments[3]), List.of(arguments).subList(4, arguments.length));
             }
@@ -138,6 +143,16 @@ public final class Main {
         }
     }
 
+    private void startLoad(long intervalMs) throws Exception {
+        Setup.createPlainTopic(addresses, LoadClients.TOPIC, QUEUES);
+        load = new LoadClients(addresses);
+        add(load.group);
+        senders.add(load.sender);
+
+        Journal.write("start");
+        load.sender.startSteady(intervalMs, LoadClients.THREADS);
+    }
+
     private void add(ConsumerGroup group) {
         groups.put(group.name, group);
     }
@@ -149,7 +164,9 @@ public final class Main {
             case "online" -> groups.get(words[1]).goOnline();
             case "switch" -> groups.get(words[1]).switchSdk();
             case "lag" -> groups.get(words[1]).lagOn(List.of(words).subList(2, words.length));
-            case "event", "acks" -> Journal.write(line);
+            case "suspend" -> load.consumer.suspend();
+            case "resume" -> load.consumer.resume();
+            case "event", "note", "acks" -> Journal.write(line);
             case "stop" -> stop();
             case "audit" -> DeadLetters.audit(addresses, groups.keySet());
             default -> throw new IllegalArgumentException("unknown command: " + line);

@@ -14,19 +14,25 @@ import org.apache.rocketmq.common.message.MessageQueue;
 
 /** The consumers of the remoting client. By default, a listener gets one message per call. */
 record RemotingConsumers(Addresses addresses) {
+    /** Spaces may pad the body. */
     static String id(Message message) {
-        return new String(message.getBody(), StandardCharsets.UTF_8);
+        return new String(message.getBody(), StandardCharsets.UTF_8).stripTrailing();
     }
 
     Tasks.Task push(ConsumerGroup group) throws MQClientException {
+        DefaultMQPushConsumer consumer = concurrent(group);
+        consumer.start();
+        return consumer::shutdown;
+    }
+
+    /** Returns a push consumer that is not started yet. */
+    DefaultMQPushConsumer concurrent(ConsumerGroup group) throws MQClientException {
         DefaultMQPushConsumer consumer = pushConsumer(group);
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) ->
             process(group, messages.get(0), context.getMessageQueue())
                 ? ConsumeConcurrentlyStatus.CONSUME_SUCCESS
                 : ConsumeConcurrentlyStatus.RECONSUME_LATER);
-
-        consumer.start();
-        return consumer::shutdown;
+        return consumer;
     }
 
     Tasks.Task orderly(ConsumerGroup group) throws MQClientException {
@@ -43,7 +49,7 @@ record RemotingConsumers(Addresses addresses) {
     Tasks.Task litePull(ConsumerGroup group) throws MQClientException {
         DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group.name, Login.APPLICATION.remoting());
         consumer.setNamesrvAddr(addresses.remoting());
-        consumer.subscribe(group.topic.title, "*");
+        consumer.subscribe(group.topic.title(), "*");
         consumer.start();
 
         Tasks.Task stopPolling =
@@ -58,17 +64,17 @@ record RemotingConsumers(Addresses addresses) {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group.name, Login.APPLICATION.remoting());
         consumer.setNamesrvAddr(addresses.remoting());
         consumer.setMaxReconsumeTimes(ConsumerGroup.RETRIES);
-        consumer.subscribe(group.topic.title, "*");
+        consumer.subscribe(group.topic.title(), "*");
         return consumer;
     }
 
     private static boolean process(ConsumerGroup group, MessageExt message, MessageQueue source) {
         group.awaitLag(source.getBrokerName(), message.getStoreTimestamp());
-        boolean isRetry = !source.getTopic().equals(group.topic.title);
+        boolean isRetry = !source.getTopic().equals(group.topic.title());
         return group.process(id(message), isRetry ? ConsumerGroup.NO_PLACE : place(message));
     }
 
     private static String place(MessageExt message) {
-        return message.getBrokerName() + "/" + message.getQueueId() + "@" + message.getQueueOffset();
+        return Journal.place(message.getBrokerName(), message.getQueueId(), message.getQueueOffset());
     }
 }

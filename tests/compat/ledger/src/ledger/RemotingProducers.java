@@ -59,13 +59,13 @@ final class RemotingProducers {
     }
 
     private static Message plain(Sender.Outgoing message) {
-        return new Message(Topic.PLAIN.title, message.body());
+        return new Message(Topic.PLAIN.title(), message.body());
     }
 
     /** The client throws no exception for a message that is stored but not durable. */
-    private static void requireOk(SendResult result) throws IOException {
+    static void requireOk(SendResult result) throws IOException {
         if (result.getSendStatus() != SendStatus.SEND_OK) {
-            throw new IOException(result.getSendStatus().toString());
+            throw new Sender.NotDurable(result.getSendStatus().toString());
         }
     }
 
@@ -91,7 +91,7 @@ final class RemotingProducers {
     }
 
     private static void sendOrdered(DefaultMQProducer producer, Topic topic, Sender.Outgoing message) throws Exception {
-        Message ordered = new Message(topic.title, message.body());
+        Message ordered = new Message(topic.title(), message.body());
         // gRPC consumers get this property as the message group, within which they keep the order.
         MessageAccessor.putProperty(ordered, MessageConst.PROPERTY_SHARDING_KEY, message.key());
         requireOk(producer.send(ordered, new SelectMessageQueueByHash(), message.key()));

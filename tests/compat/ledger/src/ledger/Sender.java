@@ -1,11 +1,13 @@
 package ledger;
 
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Phaser;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
 
 /** Sends numbered messages through one producer, and records each result. */
 final class Sender {
@@ -20,6 +22,22 @@ final class Sender {
         byte[] body() {
             return id.getBytes(StandardCharsets.UTF_8);
         }
+    }
+
+    /** Where the cluster has stored a message. */
+    record Stored(String place) { }
+
+    /** The cluster has stored a message, but has not flushed or replicated it as required. */
+    static final class NotDurable extends IOException {
+        private static final long serialVersionUID = 1;
+
+        NotDurable(String status) {
+            super(status);
+        }
+    }
+
+    interface PlacedCall {
+        Stored send(Outgoing message) throws Exception;
     }
 
     interface Call {
@@ -45,7 +63,7 @@ final class Sender {
         this.name = name;
         this.kind = kind;
         this.call = call;
-        Journal.write("producer", name, topic.title);
+        Journal.write("producer", name, topic.title());
     }
 
     static Sender sync(String name, Kind kind, Call call) {
@@ -57,6 +75,10 @@ final class Sender {
             call.send(message);
             return CompletableFuture.completedFuture(null);
         });
+    }
+
+    static Sender placed(String name, Topic topic, PlacedCall call) {
+        return new Sender(name, Kind.PLAIN, topic, message -> CompletableFuture.completedFuture(call.send(message)));
     }
 
     static Sender async(String name, AsyncCall call) {
@@ -89,6 +111,22 @@ final class Sender {
         }
     }
 
+    /** Starts to send plain messages at a fixed rate, from threads that take turns. A slow send is not made up for. */
+    void startSteady(long intervalMs, int threadCount) {
+        long intervalNs = TimeUnit.MILLISECONDS.toNanos(intervalMs);
+        for (int index = 0; index < threadCount; index++) {
+            int first = index;
+            threads.add(Tasks.spawn(name + "-" + index, () -> {
+                long dueNs = System.nanoTime() + first * intervalNs;
+                for (int number = first; !isStopped; number += threadCount) {
+                    TimeUnit.NANOSECONDS.sleep(dueNs - System.nanoTime());
+                    sendOnce(new Outgoing(name + "/" + number, number, name));
+                    dueNs = Math.max(dueNs + threadCount * intervalNs, System.nanoTime());
+                }
+            }));
+        }
+    }
+
     void stop() {
         isStopped = true;
     }
@@ -106,9 +144,13 @@ final class Sender {
             return;
         }
 
+        sendOnce(message);
+        pause(1);
+    }
+
+    private void sendOnce(Outgoing message) {
         Journal.write("send", name, message.id(), kind == Kind.TRANSACTION ? "transaction" : "plain");
         attempt(message);
-        pause(1);
     }
 
     /** The application must repeat an ordered send that fails before it sends the next. */
@@ -138,12 +180,22 @@ final class Sender {
         }
 
         return result.handle((receipt, error) -> {
-            Journal.write(error == null ? "sent" : "unsent", name, message.id());
-            if (error != null) {
-                Journal.error(name + " " + message.id(), error);
-            }
+            recordResult(message.id(), receipt, error);
             pending.arriveAndDeregister();
             return error == null;
         });
+    }
+
+    private void recordResult(String id, Object receipt, Throwable error) {
+        if (error instanceof NotDurable) {
+            Journal.write("unsent", name, id, error.getMessage());
+        } else if (error != null) {
+            Journal.write("unsent", name, id);
+            Journal.error(name + " " + id, error);
+        } else if (receipt instanceof Stored stored) {
+            Journal.write("sent", name, id, stored.place());
+        } else {
+            Journal.write("sent", name, id);
+        }
     }
 }
