@@ -1,11 +1,10 @@
 //! Load generator for any RocketMQ gRPC endpoint. Each scenario prints one line of JSON. `bars` and
 //! `instructions` in `tests/compat/grpc` run them.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
@@ -57,8 +56,9 @@ enum Scenario {
     /// Measures the time from the start of a send to the topic Wake until a waiting receive has the message. The sends
     /// go to all queues in turn.
     Wake { messages: u64 },
-    /// Sends to and receives from the topic Ledger until standard input ends; fails if a message is lost or a receive fails.
-    Ledger,
+    /// Sends to and receives from the topic Ledger, as a workload of `tests/src/application_ledger`: it reads commands from
+    /// standard input, and prints the record instead of JSON. A failed receive is recorded as a violation.
+    Record,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -74,7 +74,7 @@ async fn main() -> Result<()> {
         Scenario::Direct { seconds } => direct(&endpoint, pid, seconds).await?,
         Scenario::Wait { receives, seconds } => wait(&endpoint, pid, receives, seconds).await?,
         Scenario::Wake { messages } => wake(&endpoint, messages).await?,
-        Scenario::Ledger => ledger(&endpoint).await?,
+        Scenario::Record => return record(&endpoint).await,
     };
     println!("{report}");
     Ok(())
@@ -282,84 +282,90 @@ async fn wake(endpoint: &str, messages: u64) -> Result<Value> {
     )
 }
 
+/// Writes the record whose format is in `tests/src/application_ledger/record.rs`.
 #[derive(Default)]
-struct Ledger {
-    acknowledged: Vec<u64>,
-    received: HashSet<u64>,
-    repeats: u64,
-    failed_attempts: u64,
-    failed_sends: u64,
-    failed_acks: u64,
-    receive_errors: Vec<String>,
+struct Journal {
+    lines: Mutex<u64>,
 }
 
-async fn ledger(endpoint: &str) -> Result<Value> {
-    let (channel, ledger) = (Channel::connect(endpoint, "ledger").await?, Arc::<Mutex<Ledger>>::default());
-    let (is_stopped, mut tasks) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
+impl Journal {
+    fn write(&self, text: &str) {
+        let mut lines = self.lines.lock();
+        let time_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+        println!("{time_ms} {}", text.replace('\n', " "));
+        *lines += 1;
+    }
+
+    fn end(&self) {
+        let lines = *self.lines.lock();
+        self.write(&format!("end {lines}"));
+    }
+}
+
+async fn record(endpoint: &str) -> Result<()> {
+    let channel = Channel::connect(endpoint, "ledger").await?;
+    let journal = Arc::<Journal>::default();
+    ["producer grpc Ledger", "consumer Ledger Ledger", "start"].iter().for_each(|line| journal.write(line));
+
+    let is_stopped = Arc::new(AtomicBool::new(false));
+    let mut producers = JoinSet::new();
+    let mut consumers = JoinSet::new();
     for first in 0..4 {
-        tokio::spawn(consume(channel.clone(), ledger.clone()));
-        tasks.spawn(produce(channel.clone(), first << 32, ledger.clone(), is_stopped.clone()));
+        consumers.spawn(consume(channel.clone(), journal.clone()));
+        producers.spawn(produce(channel.clone(), first << 32, journal.clone(), is_stopped.clone()));
     }
-    tokio::task::spawn_blocking(|| std::io::read_to_string(std::io::stdin())).await??;
-    is_stopped.store(true, Relaxed);
-    tasks.join_all().await;
-    let lost = |ledger: &Ledger| {
-        ledger.acknowledged.iter().filter(|number| !ledger.received.contains(number)).count()
-    };
-    let end = Instant::now() + Duration::from_secs(90);
-    while lost(&ledger.lock()) > 0 && Instant::now() < end {
-        sleep(Duration::from_millis(200)).await;
+
+    while let Some(command) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
+        match command?.as_str() {
+            "stop" => {
+                journal.write("stop");
+                is_stopped.store(true, Relaxed);
+                std::mem::take(&mut producers).join_all().await;
+            }
+            // The consumers fail no message, so no dead letter is listed, and one would count as undelivered.
+            "audit" => journal.write("audited"),
+            other => bail!("there is no command {other:?}; use stop or audit"),
+        }
     }
-    let ledger = ledger.lock();
-    let report = json!({
-        "acknowledged": ledger.acknowledged.len(),
-        "lost": lost(&ledger),
-        "repeats": ledger.repeats,
-        "failed_attempts": ledger.failed_attempts,
-        "failed_sends": ledger.failed_sends,
-        "failed_acks": ledger.failed_acks,
-        "receive_errors": ledger.receive_errors,
-    });
-    ensure!(
-        !ledger.acknowledged.is_empty() && lost(&ledger) == 0 && ledger.receive_errors.is_empty(),
-        "{report}"
-    );
-    Ok(report)
+
+    consumers.shutdown().await;
+    producers.shutdown().await;
+    journal.end();
+    Ok(())
 }
 
 /// Tries each message three times, as the SDKs do.
-async fn produce(mut channel: Channel, first: u64, ledger: Arc<Mutex<Ledger>>, is_stopped: Arc<AtomicBool>) {
+async fn produce(mut channel: Channel, first: u64, journal: Arc<Journal>, is_stopped: Arc<AtomicBool>) {
     channel.timeout = TIMEOUT;
-    'messages: for number in (first..).take_while(|_| !is_stopped.load(Relaxed)) {
-        sleep(Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 2 })).await;
+    for number in (first..).take_while(|_| !is_stopped.load(Relaxed)) {
+        journal.write(&format!("send grpc {number} plain"));
         for _ in 0..3 {
             if send(&channel, "Ledger", number).await.is_ok() {
-                ledger.lock().acknowledged.push(number);
-                continue 'messages;
+                journal.write(&format!("sent grpc {number}"));
+                break;
             }
-            ledger.lock().failed_attempts += 1;
+            journal.write(&format!("unsent grpc {number}"));
         }
-        ledger.lock().failed_sends += 1;
+        sleep(Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 2 })).await;
     }
 }
 
-async fn consume(channel: Channel, ledger: Arc<Mutex<Ledger>>) {
+async fn consume(channel: Channel, journal: Arc<Journal>) {
     loop {
-        if let Err(error) = consume_once(&channel, &ledger).await {
-            ledger.lock().receive_errors.push(error.to_string());
+        if let Err(error) = consume_once(&channel, &journal).await {
+            journal.write(&format!("violation a receive failed: {error}"));
             sleep(Duration::from_secs(1)).await;
         }
     }
 }
 
-async fn consume_once(channel: &Channel, ledger: &Mutex<Ledger>) -> Result<()> {
+async fn consume_once(channel: &Channel, journal: &Journal) -> Result<()> {
     let received = receive(channel, "Ledger", "Ledger").await?;
     for system in &received {
-        let mut ledger = ledger.lock();
-        ledger.repeats += u64::from(!ledger.received.insert(system.message_id.parse()?));
+        journal.write(&format!("consumed Ledger {} -", system.message_id.parse::<u64>()?));
     }
     if !received.is_empty() && !ack(channel, "Ledger", received).await? {
-        ledger.lock().failed_acks += 1;
+        journal.write("note an acknowledgement failed");
     }
     Ok(())
 }

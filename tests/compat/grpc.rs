@@ -4,15 +4,16 @@ mod balancers;
 mod full;
 
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::campaign::size;
 use testkit::wait::until;
+use tests::application_ledger::report::Repeats;
+use tests::application_ledger::workload::Workload;
 use tests::cluster::Cluster;
 use tests::command::{built_suite, gantry, output, script};
-use tests::process::KillOnDrop;
 use tests::proxy::Proxy;
 
 use balancers::{BalancedCluster, Balancer};
@@ -46,7 +47,8 @@ fn no_acknowledged_message_is_lost_in_a_failover() {
     output(&mut cli(&cluster, "topic create Ledger"));
     output(&mut cli(&cluster, "topic create Load"));
 
-    let mut ledger = KillOnDrop(load(&proxy, "ledger").stdin(Stdio::piped()).spawn().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let mut workload = Workload::start(load(&proxy, "record"), dir.path());
     for _ in 0..size(1, 50) {
         until_succeeds(&mut cli(&cluster, "status"));
         std::thread::sleep(LOAD_BETWEEN_KILLS);
@@ -55,9 +57,8 @@ fn no_acknowledged_message_is_lost_in_a_failover() {
         until_succeeds(&mut load(&proxy, "send 1 0"));
     }
 
-    // At the end of its input, the program receives the remaining messages and verifies them.
-    drop(ledger.stdin.take());
-    assert!(ledger.wait().unwrap().success(), "a message was lost or a receive failed");
+    let failures = workload.finish(Repeats::Allowed);
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
