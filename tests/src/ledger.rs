@@ -1,5 +1,7 @@
 //! Records the outcome of every send and verifies it against the broker: acknowledged messages are readable at their
-//! acknowledged position, queues have no gaps, and no unsent message appears.
+//! acknowledged position, queues have no gaps, and no unsent message appears. [`pops`] checks what consumers then pop.
+
+pub mod pops;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -82,6 +84,10 @@ impl Ledger {
     /// Returns how many messages are acknowledged so far.
     pub fn acknowledged(&self) -> usize {
         self.acknowledged.lock().unwrap_or_else(|e| e.into_inner()).len()
+    }
+
+    fn acknowledged_ids(&self) -> Vec<u64> {
+        self.acknowledged.lock().unwrap_or_else(|e| e.into_inner()).values().map(|stored| stored.id).collect()
     }
 
     /// Returns how many messages were stored with the given flush or replication failure code.
@@ -453,7 +459,7 @@ mod tests {
     }
 
     /// Messages 0 and 1 are acknowledged, 2 is rejected, 3 times out on replication, 4 gets no response.
-    fn ledger() -> Ledger {
+    pub(super) fn ledger() -> Ledger {
         let ledger = Ledger::default();
         ledger.next.store(5, Ordering::Relaxed);
         for id in 0..2 {
