@@ -170,15 +170,8 @@ impl<'a> Migration<'a> {
 
     /// Waits until every group has received all messages acknowledged so far.
     fn wait_all_consumed(&mut self) {
-        self.send_command("mark");
-        for application in &mut self.applications {
-            until_within("every group to get every message", TIMEOUT, || {
-                match &application.send_command("report")["missing"] {
-                    missing if missing == "" => Ok(()),
-                    missing => Err(format!("missing: {missing}")),
-                }
-            });
-        }
+        self.send_command("report");
+        self.applications.iter_mut().for_each(Application::wait_all_consumed);
     }
 
     fn wait_for_growth(&mut self, key: &str) {

@@ -1,19 +1,29 @@
-//! `Application.java` as a process: producers and consumers of one client version, and their ledger.
+//! `Application.java` as a process: producers and consumers of one client version, and their record.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
 
 use serde_json::Value;
+use testkit::wait::poll;
 
 use super::old_cluster::APPLICATION_USER;
 use super::{OldCluster, TIMEOUT};
+use crate::application_ledger::checker::check_running;
+use crate::application_ledger::record::Record;
+use crate::application_ledger::report::{Finding, Repeats};
 use crate::java;
 use crate::process::KillOnDrop;
 
+/// Each check reads the whole record.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 pub struct Application {
     process: KillOnDrop,
-    ledgers: Receiver<Value>,
+    lines: Receiver<String>,
+    /// The lines up to the latest response, without the responses.
+    record: String,
 }
 
 impl Application {
@@ -59,24 +69,46 @@ impl Application {
             .stdout(Stdio::piped())
             .spawn()
             .expect("java starts");
-        let lines = BufReader::new(process.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
-        let (sender, ledgers) = mpsc::channel();
+        let output = BufReader::new(process.stdout.take().expect("a pipe"));
+        let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {
-            lines
-                .filter_map(|line| serde_json::from_str(&line).ok())
-                .try_for_each(|ledger| sender.send(ledger))
+            output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
         });
-        Application { process: KillOnDrop(process), ledgers }
+        Application { process: KillOnDrop(process), lines, record: String::new() }
     }
 
-    /// Sends a command to the application and returns its ledger.
+    /// Sends a command to the application and returns its counts.
     ///
     /// # Panics
-    /// When a send has failed, or a message has come out of order, or twice without a reason.
+    /// When it has reported a violation, such as a failed send or a repeat without a reason.
     pub fn send_command(&mut self, command: &str) -> Value {
         writeln!(self.process.stdin.as_ref().expect("a pipe"), "{command}").expect("the application runs");
-        let ledger = self.ledgers.recv_timeout(TIMEOUT).expect("the application answers");
-        assert_eq!(ledger["faults"], "", "{ledger}");
-        ledger
+        loop {
+            let line = self.lines.recv_timeout(TIMEOUT).expect("the application answers");
+            if let Some((_, counts)) = line.split_once(" note counts ") {
+                return serde_json::from_str(counts).expect("the counts are JSON");
+            }
+
+            assert_ne!(line.split(' ').nth(1), Some("violation"), "{line}");
+            self.record.extend([&line, "\n"]);
+        }
+    }
+
+    /// Waits until every group has received the messages that were acknowledged before the latest command.
+    ///
+    /// # Panics
+    /// When one is lost, or the checker finds another fault.
+    pub fn wait_all_consumed(&mut self) {
+        let due_lines = self.record.lines().count();
+        let failures = poll("every group to get every message", TIMEOUT, CHECK_INTERVAL, || {
+            self.send_command("report");
+            let record = Record::parse(&self.record).expect("the application writes valid lines");
+            let report = check_running(&record, due_lines);
+
+            let failures = report.failures(&record, Repeats::Allowed).join("\n");
+            let has_caught_up = report.count(Finding::Undelivered) == 0 && report.defects.is_empty();
+            if has_caught_up { Ok(failures) } else { Err(failures) }
+        });
+        assert!(failures.is_empty(), "{failures}");
     }
 }

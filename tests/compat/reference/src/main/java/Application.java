@@ -8,6 +8,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import ledger.Journal;
 import org.apache.rocketmq.acl.common.AclClientRPCHook;
 import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.ClientConfig;
@@ -22,11 +23,11 @@ import org.apache.rocketmq.remoting.RPCHook;
 
 /**
  * An application that knows nothing of the migration around it, for client 4.9 or 5.x. It sends plain, delayed, timer,
- * transactional and ordered messages, never twice, and keeps a ledger for each consumer group.
+ * transactional and ordered messages, never twice, and writes the record of tests/src/application_ledger.
  * Arguments: name server, suffix of topics and groups, messages per second, route time in ms, whether the client and
  * the old brokers are both 5.x, and optionally a user and its password.
  * The clients' timers are in proportion to the route time: at 60000 they are the defaults.
- * Each line of input is a command (see main) and is answered by the ledger, as a line of JSON.
+ * Each line of input is a command (see main) and is answered by a note with the counts, as JSON.
  */
 @SuppressWarnings("deprecation")
 public class Application {
@@ -35,6 +36,7 @@ public class Application {
     static final int KINDS = 25, DELAYED = 1, TIMER = 2, TRANSACTION = 3, RETRIED = 4;
     static String nameServer, suffix;
     static int routeMs;
+    static boolean hasJobs;
     static RPCHook signer;
     static final Stream plain = new Stream("plain", 0), ordered = new Stream("ordered", KEYS);
     /** It has one queue, and is ordered without a selector. */
@@ -48,7 +50,6 @@ public class Application {
     static final List<Stream> withOrder = List.of(ordered, ledger, batch);
     static final Map<String, Stream> streamOfGroup = Map.of("orderly", ordered, "ledger", ledger, "batch", batch, "assigned", jobs, "audit", audit);
     static final Map<String, Group> groups = new TreeMap<>();
-    static final Set<String> faults = ConcurrentHashMap.newKeySet();
     static final AtomicInteger toOld = new AtomicInteger(), toNew = new AtomicInteger(), repeats = new AtomicInteger();
     static volatile boolean stalled, ledgerUndecided;
 
@@ -57,8 +58,7 @@ public class Application {
         /** The number of keys whose messages must stay in order. */
         final int keys;
         final AtomicInteger next = new AtomicInteger();
-        /** By number, where each message was stored. */
-        final Map<Integer, String> acknowledged = new ConcurrentHashMap<>();
+        final AtomicInteger acknowledged = new AtomicInteger();
         final Semaphore running = new Semaphore(SENDERS, true);
         final Set<Integer> transactional = ConcurrentHashMap.newKeySet();
         /** The number of queues on the old brokers, and the queues of the new ones that have had a message. */
@@ -69,34 +69,35 @@ public class Application {
             this.name = name;
             this.keys = keys;
         }
+
+        String id(int number) { return name + "/" + number; }
+
+        void declare() { Journal.write("producer", name, topic(this)); }
     }
 
     static class Group {
         final String name;
         final Stream stream;
         final Set<Integer> seen = ConcurrentHashMap.newKeySet();
-        /** What was acknowledged at the last mark and has not come yet. */
-        final List<Integer> missing = new ArrayList<>();
         final Set<MessageQueue> assigned = ConcurrentHashMap.newKeySet();
         final Map<MessageQueue, Long> reassignedAt = new ConcurrentHashMap<>();
 
         Group(String name) {
             this.name = name;
             stream = streamOfGroup.getOrDefault(name, plain);
+            if (stream != jobs || hasJobs) Journal.write("consumer", name, topic(stream));
         }
 
-        void mark() { missing.addAll(stream.acknowledged.keySet()); }
-
-        /** Says where the first of them were stored, which tells the stage and the broker that lost them. */
-        String describeMissing() {
-            StringJoiner first = new StringJoiner(", ", name + "-" + suffix + " lacks " + missing.size() + " (", ")");
-            missing.stream().sorted().limit(5).forEach(number -> first.add("number " + number + " in " + stream.acknowledged.get(number)));
-            return first.toString();
+        void record(String result, MessageExt message, MessageQueue queue) {
+            boolean isInTopic = queue != null && queue.getTopic().equals(topic(stream));
+            String place = isInTopic ? Journal.place(queue.getBrokerName(), queue.getQueueId(), message.getQueueOffset()) : "-";
+            Journal.write(result, name, stream.id(number(message)), place);
         }
 
+        /** Only the client knows whether a rebalance explains a repeat. */
         void onMessage(MessageExt message, MessageQueue queue) {
             int number = number(message);
-            if (stream.keys > 0 && number >= stream.keys && !seen.contains(number - stream.keys)) fault(name + " out of order: " + number);
+            record("consumed", message, queue);
             if (seen.add(number)) return;
             repeats.incrementAndGet();
             // These may come twice without a migration too: a slow check, a slow acknowledgement, a retry of a repeat.
@@ -110,11 +111,17 @@ public class Application {
     }
 
     public static void main(String[] a) throws Exception {
+        // Only the record may reach standard output.
+        System.setOut(System.err);
         nameServer = a[0];
         suffix = a[1];
         int rate = Integer.parseInt(a[2]);
         routeMs = Integer.parseInt(a[3]);
         boolean areBoth5 = Boolean.parseBoolean(a[4]);
+        // The lite pull consumer of client 5 sends LITE_PULL_MESSAGE, which a 4.9 broker does not have.
+        hasJobs = areBoth5 || suffix.equals("4");
+        List.of(plain, ordered, ledger, batch, audit).forEach(Stream::declare);
+        if (hasJobs) jobs.declare();
         if (a.length > 5) signer = new AclClientRPCHook(new SessionCredentials(a[5], a[6]));
         System.setProperty("rocketmq.client.rebalance.waitInterval", "" + routeMs / 3);
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
@@ -137,10 +144,9 @@ public class Application {
         for (Stream stream : withOrder) stream.queues = fetch(() -> producer.fetchPublishMessageQueues(topic(stream))).size();
         for (int i = 0; i < SENDERS; i++) new Thread(() -> sendForever(producer, plain, 0.6 * rate / SENDERS)).start();
         for (Stream stream : withOrder) new Thread(() -> sendForever(producer, stream, 0.1 * rate)).start();
-        // The lite pull consumer of client 5 sends LITE_PULL_MESSAGE, which a 4.9 broker does not have.
-        if (areBoth5 || suffix.equals("4")) new Thread(() -> sendForever(producer, jobs, 0.1 * rate)).start();
+        if (hasJobs) new Thread(() -> sendForever(producer, jobs, 0.1 * rate)).start();
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
-        for (String line; (line = input.readLine()) != null; System.out.println(ledger())) {
+        for (String line; (line = input.readLine()) != null; Journal.write("note", "counts", counts())) {
             String last = line.substring(line.indexOf(' ') + 1);
             switch (line) {
                 case "pause ordered" -> withOrder.forEach(stream -> stream.running.acquireUninterruptibly(SENDERS));
@@ -150,7 +156,6 @@ public class Application {
                     sendNext(producer, ledger, true);
                 }
                 case "commit transaction" -> ledgerUndecided = false;
-                case "mark" -> groups.values().forEach(Group::mark);
                 case "stop nightly", "stop batch" -> stoppable.remove(last).shutdown();
                 case "start nightly", "start batch", "start audit" -> stoppable.put(last, consume(last, "three"));
                 case "assign" -> assigned.assign(fetch(() -> assigned.fetchMessageQueues(topic(jobs))));
@@ -163,14 +168,9 @@ public class Application {
         Runtime.getRuntime().halt(0);
     }
 
-    static String ledger() {
-        StringJoiner missing = new StringJoiner(" ");
-        groups.forEach((name, group) -> {
-            group.missing.removeIf(group.seen::contains);
-            if (!group.missing.isEmpty()) missing.add(group.describeMissing());
-        });
-        return String.format("{\"old\":%s,\"new\":%s,\"ordered\":%s,\"repeats\":%s,\"missing\":\"%s\",\"faults\":\"%s\"}",
-            toOld, toNew, withOrder.stream().mapToInt(stream -> stream.acknowledged.size()).min().getAsInt(), repeats, missing, String.join("; ", faults).replaceAll("[\"\\\\\\s]", " "));
+    static String counts() {
+        int toOrdered = withOrder.stream().mapToInt(stream -> stream.acknowledged.get()).min().getAsInt();
+        return String.format("{\"old\":%s,\"new\":%s,\"ordered\":%s,\"repeats\":%s}", toOld, toNew, toOrdered, repeats);
     }
 
     static TransactionMQProducer producer() throws Exception {
@@ -201,10 +201,12 @@ public class Application {
         try {
             int number = stream.next.getAndIncrement();
             if (inTransaction || (stream == plain && number % KINDS == TRANSACTION)) stream.transactional.add(number);
+            Journal.write("send", stream.name, stream.id(number), stream.keys > 0 ? "ordered " + number % stream.keys : "plain");
             SendResult sent = send(producer, stream, number);
             if (sent.getSendStatus() != SendStatus.SEND_OK) fault("send: " + sent.getSendStatus());
+            Journal.write("sent", stream.name, stream.id(number));
             MessageQueue queue = sent.getMessageQueue();
-            stream.acknowledged.put(number, queue.getBrokerName() + "/" + queue.getQueueId() + " at " + sent.getQueueOffset());
+            stream.acknowledged.incrementAndGet();
             (isOld(queue) ? toOld : toNew).incrementAndGet();
             if (stream.keys > 0 && !isOld(queue)) stream.newQueues.add(queue);
             if (stream.newQueues.size() > stream.queues) fault(stream.name + " has more queues than before: " + stream.newQueues.size());
@@ -273,7 +275,10 @@ public class Application {
         else consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             MessageExt message = messages.get(0);
             while (name.equals("broadcast") && stalled) LockSupport.parkNanos(20_000_000);
-            if (name.equals("push") && number(message) % KINDS == RETRIED && message.getReconsumeTimes() == 0) return ConsumeConcurrentlyStatus.RECONSUME_LATER;
+            if (name.equals("push") && number(message) % KINDS == RETRIED && message.getReconsumeTimes() == 0) {
+                group.record("failed", message, context.getMessageQueue());
+                return ConsumeConcurrentlyStatus.RECONSUME_LATER;
+            }
             group.onMessage(message, context.getMessageQueue());
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         });
@@ -307,7 +312,7 @@ public class Application {
         setter.invoke(target, value);
     }
 
-    static void fault(String what) { if (faults.size() < 10) faults.add(what); }
+    static void fault(String what) { Journal.write("violation", what); }
     static String topic(Stream stream) { return stream.name + "-" + suffix; }
     static int number(Message message) { return ByteBuffer.wrap(message.getBody()).getInt(); }
     static boolean isOld(MessageQueue queue) { return queue.getBrokerName().startsWith("broker-"); }
