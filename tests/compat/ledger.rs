@@ -2,7 +2,6 @@
 
 mod drill;
 mod events;
-mod local_cluster;
 mod ordered;
 mod remoting_port;
 mod schedule;
@@ -17,11 +16,15 @@ use std::time::Duration;
 use testkit::campaign::{seed, size};
 use tests::application_ledger::report::Repeats;
 use tests::application_ledger::workload::{Addresses, Workload, local_command};
+use tests::cluster::Cluster;
+use tests::command::Environment;
 
 use events::Events;
-use local_cluster::{LocalCluster, SMALL_MEMORY};
 use shape::Shape;
 
+/// Brokers treat a tenth of this as recent, which the workload writes in seconds. Older messages are read from slaves,
+/// and are skipped by a consumer group that the broker takes for a new one.
+const SMALL_MEMORY: Environment<'static> = Environment::ApparentMemory(100_000);
 const CAMPAIGN: Duration = Duration::from_secs(20 * 60);
 
 #[test]
@@ -53,7 +56,7 @@ fn run_with<S>(
     schedule: impl FnOnce(&mut Events<'_>, &S) -> Result<(), String>,
 ) {
     let dir = create_dir();
-    let cluster = LocalCluster::start(&shape.manifest(), &dir, SMALL_MEMORY);
+    let cluster = Cluster::with_events(&shape.manifest(), &dir, SMALL_MEMORY);
     // Each message causes about a dozen deliveries. Several campaigns must fit on two cores with unoptimised servers.
     let interval = Duration::from_millis(size(1_000, 2_000));
     let mut command = local_command(&cluster.addresses(), interval, &dir);

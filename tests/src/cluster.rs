@@ -1,8 +1,10 @@
 //! Test fixture that runs `gantry up` with its own ports and temporary directory. Members can be inspected and killed.
-//! Dropping the fixture stops all processes.
+//! Dropping the fixture stops all processes. The methods that follow its JSON events are in `events`.
 
-use std::fs;
-use std::io::{BufRead, BufReader};
+mod events;
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::sync::{Arc, Mutex};
@@ -28,19 +30,38 @@ use crate::pending_messages::now_ms;
 use crate::process::Process;
 use crate::replica::{Replica, assert_identical};
 
+use events::Reported;
+
 /// A running `gantry up`.
 pub struct Cluster {
     /// Name in the manifest; members are `<name>-namesrv-<n>` and `<name>-broker-<group>-<n>`.
     name: String,
     gantry: Child,
     arguments: Vec<String>,
-    dir: TempDir,
+    dir: Dir,
     slot: Slot,
     small_disk: bool,
     /// Members of each broker group.
     replicas: u32,
     members: Vec<String>,
     printed: Arc<Mutex<Vec<String>>>,
+    reported: Arc<Mutex<Reported>>,
+}
+
+/// The directory of the manifest and the data.
+enum Dir {
+    Temporary(TempDir),
+    /// It belongs to the caller.
+    Kept(PathBuf),
+}
+
+impl Dir {
+    fn path(&self) -> &Path {
+        match self {
+            Dir::Temporary(dir) => dir.path(),
+            Dir::Kept(path) => path,
+        }
+    }
 }
 
 impl Cluster {
@@ -80,11 +101,7 @@ impl Cluster {
         archive: Option<(&Path, Option<i64>)>,
         arguments: &[String],
     ) -> Cluster {
-        let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
-        let members = planner::names::members(&effective);
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
-        let manifest = dir.path().join("cluster.yaml");
-        fs::write(&manifest, text).expect("the test directory is writable");
         let data = dir.path().join("data");
         fs::create_dir(&data).expect("the test directory is writable");
         let clock = dir.path().join("clock");
@@ -101,15 +118,37 @@ impl Cluster {
                 .expect("the test directory is writable");
             environment = Environment::FakeClock(&clock);
         }
-        let slot = Slot::take();
-        let gantry = command::up(&manifest, &data, slot.offset, environment, arguments);
-        let (small_disk, replicas) = (small_disk.is_some(), effective.brokers.replicas_per_group);
-        let (name, arguments, printed) = (effective.name, arguments.to_vec(), Arc::default());
-        let mut cluster =
-            Cluster { name, gantry, arguments, dir, slot, small_disk, replicas, members, printed };
-        cluster.capture_output();
+
+        let mut cluster = Cluster::spawn(text, Dir::Temporary(dir), environment, arguments);
+        cluster.small_disk = small_disk.is_some();
         cluster.wait_all_ready();
         cluster
+    }
+
+    fn spawn(text: &str, dir: Dir, environment: Environment<'_>, arguments: &[String]) -> Cluster {
+        let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
+        fs::write(dir.path().join("cluster.yaml"), text).expect("the test directory is writable");
+        let slot = Slot::take();
+
+        let mut cluster = Cluster {
+            gantry: up(&dir, &slot, environment, arguments),
+            arguments: arguments.to_vec(),
+            dir,
+            slot,
+            small_disk: false,
+            replicas: effective.brokers.replicas_per_group,
+            members: planner::names::members(&effective),
+            name: effective.name,
+            printed: Arc::default(),
+            reported: Arc::default(),
+        };
+        cluster.capture_output();
+        cluster
+    }
+
+    fn respawn(&mut self, environment: Environment<'_>) {
+        self.gantry = up(&self.dir, &self.slot, environment, &self.arguments);
+        self.capture_output();
     }
 
     /// Starts a stopped cluster again on its data.
@@ -117,10 +156,7 @@ impl Cluster {
     /// # Panics
     /// When it does not become ready.
     pub fn restart(&mut self) {
-        let (manifest, data) = (self.dir.path().join("cluster.yaml"), self.dir.path().join("data"));
-        self.gantry =
-            command::up(&manifest, &data, self.slot.offset, Environment::Inherited, &self.arguments);
-        self.capture_output();
+        self.respawn(Environment::Inherited);
         self.wait_all_ready();
     }
 
@@ -129,6 +165,7 @@ impl Cluster {
         let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
         self.members = planner::names::members(&effective);
         self.replicas = effective.brokers.replicas_per_group;
+        self.reported().on_edit_written();
 
         let new = self.dir.path().join("cluster.new");
         let written =
@@ -340,23 +377,52 @@ impl Cluster {
     }
 
     fn capture_output(&mut self) {
-        let pipes: [Option<Box<dyn std::io::Read + Send>>; 2] = [
-            self.gantry.stdout.take().map(|p| Box::new(p) as _),
-            self.gantry.stderr.take().map(|p| Box::new(p) as _),
-        ];
-        for pipe in pipes.into_iter().flatten() {
-            let printed = self.printed.clone();
-            std::thread::spawn(move || {
-                for line in BufReader::new(pipe).lines().map_while(Result::ok) {
-                    printed.lock().unwrap_or_else(|e| e.into_inner()).push(line);
-                }
-            });
-        }
+        let stdout = self.gantry.stdout.take().expect("a pipe");
+        let stderr = self.gantry.stderr.take().expect("a pipe");
+        self.follow(stdout);
+        self.follow(stderr);
     }
+
+    /// A kept directory also gets the output, with the same kind of times as a ledger's record.
+    fn follow(&self, output: impl Read + Send + 'static) {
+        let mut log = matches!(self.dir, Dir::Kept(_)).then(|| {
+            let file = File::options().create(true).append(true).open(self.dir.path().join("up.log"));
+            file.expect("the test directory is writable")
+        });
+        let printed = self.printed.clone();
+        let reported = self.reported.clone();
+
+        std::thread::spawn(move || {
+            for line in BufReader::new(output).lines().map_while(Result::ok) {
+                if let Some(log) = &mut log {
+                    log.write_all(format!("{} {line}\n", now_ms()).as_bytes()).expect("up.log is writable");
+                }
+                if let Ok(event) = serde_json::from_str(&line) {
+                    reported.lock().unwrap_or_else(|e| e.into_inner()).on_event(&event);
+                }
+                printed.lock().unwrap_or_else(|e| e.into_inner()).push(line);
+            }
+        });
+    }
+}
+
+fn up(dir: &Dir, slot: &Slot, environment: Environment<'_>, arguments: &[String]) -> Child {
+    command::up(
+        &dir.path().join("cluster.yaml"),
+        &dir.path().join("data"),
+        slot.offset,
+        environment,
+        arguments,
+    )
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        if matches!(self.dir, Dir::Kept(_)) {
+            self.crash();
+            return;
+        }
+
         let members = self.gantry().children();
         self.gantry().signal(if std::thread::panicking() { Signal::KILL } else { Signal::TERM });
         let end = std::time::Instant::now() + DEADLINE;

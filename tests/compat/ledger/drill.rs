@@ -18,10 +18,10 @@ use tests::application_ledger::record::{Record, now};
 use tests::application_ledger::report::Repeats;
 use tests::application_ledger::restored::{Restored, differences};
 use tests::application_ledger::workload::{Workload, local_command};
+use tests::cluster::Cluster;
 use tests::command::{self, Environment};
 
 use super::create_dir;
-use super::local_cluster::LocalCluster;
 use super::shape::Shape;
 
 const PLAIN: &str = "LedgerPlain";
@@ -61,35 +61,35 @@ fn restores_across_scaling_equal_the_ledger_at_their_times() {
 /// Scales to 1, 2, 3 and 2 broker groups under load. Only the archive and the record are used afterwards.
 fn run_and_lose(dir: &Path) -> Vec<Phase> {
     let text = manifest(dir, 1).to_string();
-    let cluster = LocalCluster::start(&text, &new_dir(dir, "original"), Environment::Inherited);
+    let mut cluster = Cluster::with_events(&text, &new_dir(dir, "original"), Environment::Inherited);
     let mut workload = Workload::start(local_command(&cluster.addresses(), Duration::from_secs(1), dir), dir);
     let mut phases = Vec::new();
-    let mut phase = |groups, action: &dyn Fn()| {
+    let mut phase = |groups, action: &dyn Fn(&mut Cluster)| {
         let start = now();
-        action();
+        action(&mut cluster);
         phases.push(Phase { times: start..now(), groups });
     };
-    let scale = |groups| {
+    let scale = |cluster: &mut Cluster, groups| {
         let mut manifest = manifest(dir, groups);
         manifest["spec"]["brokers"]["scaleIn"]["retainedMessages"] = json!("Drop");
         cluster.edit(&manifest.to_string());
         until_within("the scaling to finish", EDIT_TIMEOUT, || cluster.pending_edit().is_none());
     };
-    let scale_out = |groups| {
-        scale(groups);
-        gantry(&cluster, &["topic", "spread", ORDERED, "--yes"]);
+    let scale_out = |cluster: &mut Cluster, groups| {
+        scale(cluster, groups);
+        gantry(cluster, &["topic", "spread", ORDERED, "--yes"]);
         until("messages on the new broker group", || workload.has_received_from(&broker_name(groups - 1)));
         // Keys move when the clients have refreshed their routes.
         sleep(ROUTE_TIME + LOAD);
     };
 
-    phase(&[&[0]], &|| sleep(LOAD));
-    phase(&[&[0], &[0, 1]], &|| scale_out(2));
-    phase(&[&[0, 1], &[0, 1, 2]], &|| scale_out(3));
-    phase(&[&[0, 1, 2], &[0, 1]], &|| scale(2));
+    phase(&[&[0]], &|_| sleep(LOAD));
+    phase(&[&[0], &[0, 1]], &|cluster| scale_out(cluster, 2));
+    phase(&[&[0, 1], &[0, 1, 2]], &|cluster| scale_out(cluster, 3));
+    phase(&[&[0, 1, 2], &[0, 1]], &|cluster| scale(cluster, 2));
     // Masters record the removal with their next upload.
     sleep(LOAD);
-    phase(&[&[0, 1]], &|| sleep(LOAD));
+    phase(&[&[0, 1]], &|_| sleep(LOAD));
     sleep(LOAD);
 
     assert_eq!(workload.finish(Repeats::UntilSyncAck), [""; 0]);
@@ -100,7 +100,7 @@ fn run_and_lose(dir: &Path) -> Vec<Phase> {
 /// Follows "Restore a point in time" of docs/operate/backup.md.
 fn restore(dir: &Path, record: &Record<'_>, phase: &Phase, time_ms: u64) {
     let time = Timestamp::from_millisecond(time_ms.cast_signed()).unwrap().to_string();
-    let check = |cluster: &LocalCluster, groups: &[u32]| {
+    let check = |cluster: &Cluster, groups: &[u32]| {
         let began = Instant::now();
         loop {
             let restored = read(cluster, groups);
@@ -117,7 +117,7 @@ fn restore(dir: &Path, record: &Record<'_>, phase: &Phase, time_ms: u64) {
     let mut restoring = manifest(dir, 2);
     restoring["spec"]["restore"] = json!({ "time": time });
     let own_dir = new_dir(dir, &time_ms.to_string());
-    let cluster = LocalCluster::start(&restoring.to_string(), &own_dir, Environment::Inherited);
+    let mut cluster = Cluster::with_events(&restoring.to_string(), &own_dir, Environment::Inherited);
     let groups = cluster.groups();
     assert!(phase.groups.contains(&groups.as_slice()), "at {time}: {groups:?}");
 
@@ -136,7 +136,7 @@ fn restore(dir: &Path, record: &Record<'_>, phase: &Phase, time_ms: u64) {
     assert_eq!(cluster.unexpected_exits(), [""; 0]);
 }
 
-fn read(cluster: &LocalCluster, groups: &[u32]) -> Restored {
+fn read(cluster: &Cluster, groups: &[u32]) -> Restored {
     let mut restored =
         Restored { broker_names: groups.iter().copied().map(broker_name).collect(), ..Restored::default() };
     let lines = [PLAIN, ORDERED].map(|topic| gantry(cluster, &["consume", topic, "-o", "json"])).concat();
@@ -165,7 +165,7 @@ fn new_dir(parent: &Path, name: &str) -> PathBuf {
     parent.join(name)
 }
 
-fn gantry(cluster: &LocalCluster, arguments: &[&str]) -> String {
+fn gantry(cluster: &Cluster, arguments: &[&str]) -> String {
     command::output(
         Command::new(command::gantry()).args(arguments).args(["-n", &cluster.addresses().name_servers]),
     )

@@ -9,8 +9,9 @@ use rustix::process::Signal;
 use testkit::random::Random;
 use tests::application_ledger::ordered::broker_name;
 use tests::application_ledger::workload::{SWITCHING_GROUPS, Workload};
+use tests::cluster::Cluster;
 
-use super::local_cluster::{LocalCluster, SMALL_MEMORY};
+use super::SMALL_MEMORY;
 use super::shape::{Replication, Shape};
 
 /// A drain waits for default clients, which can need two refreshes of their routes and a rebalance to find a queue.
@@ -24,23 +25,23 @@ pub enum Fault {
 }
 
 pub struct Events<'a> {
-    cluster: LocalCluster,
+    cluster: Cluster,
     shape: Shape,
     workload: &'a mut Workload,
     started: Instant,
 }
 
 impl<'a> Events<'a> {
-    pub fn new(cluster: LocalCluster, shape: Shape, workload: &'a mut Workload) -> Events<'a> {
+    pub fn new(cluster: Cluster, shape: Shape, workload: &'a mut Workload) -> Events<'a> {
         workload.record_replication(shape.replication != Replication::Async);
         Events { cluster, shape, workload, started: Instant::now() }
     }
 
-    pub fn into_cluster(self) -> LocalCluster {
+    pub fn into_cluster(self) -> Cluster {
         self.cluster
     }
 
-    pub fn cluster(&self) -> &LocalCluster {
+    pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
@@ -85,7 +86,7 @@ impl<'a> Events<'a> {
     /// Restarts everything. No edit may be pending, because a new `gantry up` may not report its end.
     pub fn restart(&mut self, is_clean: bool) {
         self.announce(if is_clean { "stop and start everything" } else { "kill and start everything" });
-        self.cluster.restart(is_clean, SMALL_MEMORY);
+        self.cluster.restart_all(is_clean, SMALL_MEMORY);
         self.announce("the cluster is ready");
     }
 

@@ -13,9 +13,8 @@ use tests::application_ledger::ordered::{
     CLUSTER, INTERVAL, Platform, ROUTE_TIME, Run, Topic, broker_name, manifest, results_dir, scaling, spec,
 };
 use tests::application_ledger::workload::local_command;
+use tests::cluster::Cluster;
 use tests::command::{Environment, gantry, previous_release};
-
-use super::local_cluster::LocalCluster;
 
 /// Name servers keep a group without a master writable for 30 s, which is also how often clients fetch their routes.
 const ELECTION_TIME: Duration = Duration::from_secs(17);
@@ -106,7 +105,7 @@ fn replace_gantry(
     groups: usize,
 ) -> Result<(), String> {
     run.begin(step, Expected::NO_MOVE);
-    run.platform.cluster.restart(true, environment);
+    run.platform.cluster.restart_all(true, environment);
     run.await_settled(groups)?;
     run.await_routes()
 }
@@ -151,10 +150,10 @@ fn keep_down(
     assert_eq!(victims.len(), 2, "{victims:?}");
 
     // Otherwise it would start them again at once.
-    cluster.runner().signal(Signal::STOP);
+    cluster.gantry().signal(Signal::STOP);
     victims.values().for_each(|process| process.signal(Signal::KILL));
     sleep(time);
-    cluster.runner().signal(Signal::CONT);
+    cluster.gantry().signal(Signal::CONT);
 
     run.await_routes()?;
     run.await_settled(2)
@@ -176,7 +175,7 @@ impl Case<'_> {
 
     fn run(self, schedule: impl FnOnce(&mut Run<'_, Local>) -> Result<(), String>) {
         let dir = super::create_dir();
-        let cluster = LocalCluster::start(&manifest(&self.spec), &dir, self.environment);
+        let cluster = Cluster::with_events(&manifest(&self.spec), &dir, self.environment);
         let command = local_command(&cluster.addresses(), self.interval, &dir);
         let mut local = Local { cluster, spec: self.spec };
 
@@ -196,7 +195,7 @@ impl Case<'_> {
 }
 
 struct Local {
-    cluster: LocalCluster,
+    cluster: Cluster,
     spec: Value,
 }
 
@@ -222,6 +221,6 @@ impl Platform for Local {
 
     /// No member outlives `gantry up`, so this kills them all.
     fn kill_operator(&mut self) {
-        self.cluster.restart(false, Environment::Inherited);
+        self.cluster.restart_all(false, Environment::Inherited);
     }
 }

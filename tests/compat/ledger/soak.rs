@@ -16,12 +16,12 @@ use testkit::campaign::seed;
 use testkit::s3;
 use tests::application_ledger::report::Repeats;
 use tests::application_ledger::workload::{Workload, local_command};
+use tests::cluster::Cluster;
 use tests::command::Environment;
 use tests::process::Process;
 
 use super::create_dir;
 use super::events::Events;
-use super::local_cluster::LocalCluster;
 use super::shape::Shape;
 use production::{ADMINISTRATOR, APPLICATION};
 use rounds::STEADY_GROUP;
@@ -40,7 +40,7 @@ fn nothing_is_lost_and_nothing_grows_in_two_hours() {
     let dir = create_dir();
     let storage = s3::Server::start();
     let shape = Shape::production(storage.address);
-    let cluster = LocalCluster::start(&shape.manifest(), &dir, Environment::Inherited);
+    let cluster = Cluster::with_events(&shape.manifest(), &dir, Environment::Inherited);
     let mut workload = Workload::start(application(&cluster, &dir), &dir);
 
     let measured = choose_measured(&cluster);
@@ -69,7 +69,7 @@ fn nothing_is_lost_and_nothing_grows_in_two_hours() {
     fs::remove_dir_all(dir).unwrap();
 }
 
-fn application(cluster: &LocalCluster, dir: &Path) -> Command {
+fn application(cluster: &Cluster, dir: &Path) -> Command {
     let tls = "-Dtls.enable=true -Dtls.test.mode.enable=false -Dtls.client.authServer=true";
 
     let mut command = local_command(&cluster.addresses(), INTERVAL, dir);
@@ -81,7 +81,7 @@ fn application(cluster: &LocalCluster, dir: &Path) -> Command {
 }
 
 /// Returns one process of each kind, and a replica that changes its role. `gantry up` runs the operator's planner.
-fn choose_measured(cluster: &LocalCluster) -> BTreeMap<String, Process> {
+fn choose_measured(cluster: &Cluster) -> BTreeMap<String, Process> {
     let names = [
         cluster.master(STEADY_GROUP),
         rounds::measured_replica(),
@@ -92,7 +92,7 @@ fn choose_measured(cluster: &LocalCluster) -> BTreeMap<String, Process> {
 
     let members = cluster.members();
     let mut measured = BTreeMap::from(names.map(|name| (name.clone(), members[&name])));
-    measured.insert("gantry up".to_owned(), cluster.runner());
+    measured.insert("gantry up".to_owned(), cluster.gantry());
     measured
 }
 
