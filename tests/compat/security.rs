@@ -2,8 +2,8 @@
 //!
 //! - `clients`: Apache's clients against `gantry up`; see README.md
 //! - `members`: enabling, renewing and disabling TLS under load, and rejection of non-members
-//! - `rig`: the server fixture for `members`
+//! - `secured`: the certificates and the TLS settings for `members`
 
 pub mod clients;
 mod members;
-mod rig;
+mod secured;

@@ -47,7 +47,15 @@ pub struct Group {
 impl Group {
     /// Starts all processes, and waits until there is a master and every slave has caught up.
     pub fn start(setup: &Setup<'_>) -> Group {
-        let group = Group::without_brokers(setup);
+        Group::start_prepared(setup, |_| ())
+    }
+
+    /// As [`Group::start`]. `prepare` runs before any process, and can give each server its own settings and files.
+    pub fn start_prepared(setup: &Setup<'_>, prepare: impl FnOnce(&Group)) -> Group {
+        let group = Group::configure(setup);
+        prepare(&group);
+        group.start_all_but_brokers();
+
         if setup.has_controllers() {
             group.brokers().for_each(Server::start);
             group.wait_healthy();
@@ -62,6 +70,12 @@ impl Group {
 
     /// Starts the name server and the controllers. The brokers are configured but not started.
     pub fn without_brokers(setup: &Setup<'_>) -> Group {
+        let group = Group::configure(setup);
+        group.start_all_but_brokers();
+        group
+    }
+
+    fn configure(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
         let dir = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary directory");
         let token_file = dir.path().join("token").display().to_string();
@@ -86,12 +100,19 @@ impl Group {
                 server.set_clock(0);
             }
         }
-
-        group.names.start_and_wait();
-        if setup.has_controllers() {
-            group.quorum.initialize("first");
-        }
         group
+    }
+
+    fn start_all_but_brokers(&self) {
+        self.names.start_and_wait();
+        if !self.quorum.servers.is_empty() {
+            self.quorum.initialize("first");
+        }
+    }
+
+    /// Returns the name server, the brokers and the controllers.
+    pub fn servers(&self) -> impl Iterator<Item = &Server> {
+        std::iter::once(&self.names).chain(self.brokers()).chain(&self.quorum.servers)
     }
 
     /// Returns all brokers.
@@ -125,8 +146,7 @@ impl Group {
 
     /// Returns the warnings and errors of all servers but those that contain one of `explained`.
     pub fn logged_warnings(&self, explained: &[&str]) -> Vec<String> {
-        let servers = std::iter::once(&self.names).chain(self.brokers()).chain(&self.quorum.servers);
-        let all = servers.flat_map(Server::logged_warnings);
+        let all = self.servers().flat_map(Server::logged_warnings);
         all.filter(|line| !explained.iter().any(|part| line.contains(part))).collect()
     }
 }

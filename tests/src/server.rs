@@ -204,6 +204,11 @@ impl Server {
         format!("127.0.0.1:{}", self.port)
     }
 
+    /// Returns its main port.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
     /// Returns the port of its probes and metrics.
     pub fn health(&self) -> u16 {
         self.health
