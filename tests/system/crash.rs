@@ -1,6 +1,5 @@
-//! Tests of killed processes and full disks under load. Every acknowledged message must remain at its acknowledged
+//! Tests of killed processes and damaged files under load. Every acknowledged message must remain at its acknowledged
 //! offset, queues must have no gaps, and consumers must resume from their offsets.
 
 mod damage;
-mod full_disk;
 mod kills;

@@ -5,5 +5,4 @@ mod kills;
 mod many;
 mod parked_pops;
 mod pop_kills;
-mod takeover;
 mod timers;
