@@ -144,6 +144,7 @@ public final class Main {
     }
 
     private void startLoad(long intervalMs) throws Exception {
+        Journal.buffer();
         Setup.createPlainTopic(addresses, LoadClients.TOPIC, QUEUES);
         load = new LoadClients(addresses);
         add(load.group);
