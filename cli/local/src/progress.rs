@@ -135,7 +135,7 @@ impl ProgressReporter {
                 events.push(Event::Elected { member: member.clone(), group: group.name.clone(), epoch });
             }
         }
-        let ignored = ignored_restore(&converged.plan);
+        let ignored = converged.plan.ignored_restore.clone();
         if ignored != self.ignored_restore {
             events.extend(ignored.clone().map(Event::Note));
             self.ignored_restore = ignored;
@@ -184,12 +184,6 @@ fn full_disk(plan: &Plan) -> Option<Waiting> {
     const REASON: WaitReason = WaitReason::StoragePressure;
     let full = plan.status.conditions.iter().find(|condition| condition.reason == REASON.as_str())?;
     Some(Waiting::blocked(REASON, full.message.clone()))
-}
-
-/// Returns the part of the condition `SpecAccepted` that says why `spec.restore` has no effect.
-fn ignored_restore(plan: &Plan) -> Option<String> {
-    let ignored = plan.status.conditions.iter().find(|condition| condition.reason == "FieldIgnored")?;
-    ignored.message.find("spec.restore").map(|start| ignored.message[start..].to_owned())
 }
 
 fn key(waiting: &Waiting) -> (WaitReason, String) {

@@ -18,6 +18,7 @@ use crate::desired::Desired;
 use crate::labels::FINALIZER;
 use crate::object::Object;
 use crate::observed::Observed;
+use crate::records::archive::ignored_restore;
 use crate::records::archive::{self, ArchiveRecord};
 use crate::records::groups::Records;
 use crate::records::mqtt_home;
@@ -47,7 +48,9 @@ pub fn plan(validated: &Validated, observed: &Observed, now: Timestamp) -> Plan 
         status.lossy_failover.as_ref(),
     ));
 
-    Plan { steps: outcome.steps, waiting: outcome.waiting, status, rejected: !outcome.rejections.is_empty() }
+    let rejected = !outcome.rejections.is_empty();
+    let ignored_restore = ignored_restore(&desired, &outcome.archive, &outcome.records).filter(|_| !rejected);
+    Plan { steps: outcome.steps, waiting: outcome.waiting, status, rejected, ignored_restore }
 }
 
 /// Returns the final objects of a new cluster, with the addresses known so far. For display only: the plan decides what

@@ -39,6 +39,8 @@ pub struct Plan {
     /// Whether the manifest cannot be applied to this cluster. The conditions then give the reason, and the only steps
     /// are those of [`crate::open_closed_services`].
     pub rejected: bool,
+    /// Why `spec.restore`, or a part of it, has no effect. The condition `SpecAccepted` says the same.
+    pub ignored_restore: Option<String>,
 }
 
 /// One write to Kubernetes or call to a member.
