@@ -21,8 +21,16 @@ pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTre
 
     let settings = replica::settings(master).await?;
     let hours = settings.get("fileReservedTime").and_then(|hours| hours.parse().ok());
-    topics.retain(|name| snapshot.last_stored_ms.get(name).is_some_and(|times| has_unexpired(times, hours)));
+    topics.retain(|name| may_be_unexpired(snapshot, name, hours));
     Ok(topics)
+}
+
+/// Returns whether a topic may have a message within the retention. RocketMQ 4 reports no store time for a read-only queue.
+fn may_be_unexpired(snapshot: &Snapshot, topic: &str, retention_hours: Option<u32>) -> bool {
+    let filled = snapshot.topics[topic].queues.values().filter(|queue| queue.min < queue.max).count();
+    let stored_ms = snapshot.last_stored_ms.get(topic);
+
+    stored_ms.is_some_and(|stored_ms| stored_ms.len() < filled || has_unexpired(stored_ms, retention_hours))
 }
 
 /// Returns the store time of the last message in each queue that has messages.
@@ -44,6 +52,23 @@ fn is_expired(stored_ms: i64, retention_hours: Option<u32>, now_ms: i64) -> bool
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::drain::remaining::{Bounds, Topic};
+
+    #[test]
+    fn a_queue_without_a_store_time_has_not_expired() {
+        let queues =
+            [(0, Bounds { min: 0, max: 3 }), (1, Bounds { min: 0, max: 5 }), (2, Bounds { min: 4, max: 4 })];
+        let mut snapshot = Snapshot::default();
+        snapshot.topics.insert("T".to_owned(), Topic { ordered: false, queues: queues.into() });
+
+        for (stored_ms, expected) in
+            [(vec![1, 1], false), (vec![1, now_ms()], true), (vec![1], true), (vec![], true)]
+        {
+            snapshot.last_stored_ms.insert("T".to_owned(), stored_ms.clone());
+
+            assert_eq!(may_be_unexpired(&snapshot, "T", Some(72)), expected, "{stored_ms:?}");
+        }
+    }
 
     #[test]
     fn a_message_counts_until_it_is_known_to_have_expired() {
