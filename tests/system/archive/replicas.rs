@@ -59,7 +59,9 @@ fn a_new_replica_starts_from_the_archive_and_keeps_that_log() {
 #[test]
 fn a_broker_group_that_lost_all_stores_comes_back_from_the_archive() {
     let storage = Storage::directory();
-    let (site, ledger) = (Site::start("only", &storage, &Setup::default()), Ledger::with_failover());
+    let controller_config = &[("uncleanElection", "Manual")];
+    let site = Site::start("only", &storage, &Setup { controller_config, ..Setup::default() });
+    let ledger = Ledger::with_failover();
     let group = &site.group;
     site.wait_primary();
     switch_over(group, group.next(group.wait_healthy()));
