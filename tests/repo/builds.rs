@@ -24,7 +24,8 @@ fn make_run_builds_the_same_program_for_every_manifest() {
 /// The body of an `async fn` is compiled in each crate that awaits it, with that crate's optimisation level.
 #[test]
 fn no_server_exports_its_entry_point_as_an_async_fn() {
-    let entry_points = workspace().into_iter().map(|member| member.dir.join("src/run.rs"));
+    let files = ["src/run.rs", "src/server/run.rs"];
+    let entry_points = workspace().into_iter().flat_map(|member| files.map(|file| member.dir.join(file)));
     let entry_points = Vec::from_iter(entry_points.filter(|path| path.exists()));
     assert!(entry_points.contains(&root().join("broker/src/server/run.rs")), "{entry_points:?}");
 
