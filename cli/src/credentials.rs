@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use client::tls::Connector;
 use client::{ClientOptions, Credentials, Signer};
+use manifest::encoding::Decoded;
 
 use crate::{manifest_file, place};
 
@@ -210,8 +211,11 @@ impl Login {
     }
 
     fn connector(&self) -> anyhow::Result<Connector> {
-        let read =
-            |file: &Path| manifest_file::text(file).with_context(|| format!("read {}", file.display()));
+        // The text between the PEM blocks may be in any encoding.
+        let read = |file: &Path| {
+            let bytes = std::fs::read(file).with_context(|| format!("read {}", file.display()));
+            bytes.map(|bytes| Decoded::new(&bytes).text)
+        };
         let identity = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Some((read(cert)?, read(key)?)),
             (None, None) => None,

@@ -54,8 +54,13 @@ pub fn parse_startup(bytes: &(impl AsRef<[u8]> + ?Sized)) -> Result<Vec<(String,
 /// Returns whether a value ends in what looks like a comment. The format has no comments after a value. A `#` between
 /// two ASCII words does not count, because a secret or a path may have one.
 pub fn has_trailing_comment(value: &str) -> bool {
-    value.match_indices('#').any(|(at, _)| {
-        let (before, after) = (value[..at].chars().next_back(), value[at + 1..].chars().next());
+    trailing_comment_at(value).is_some()
+}
+
+fn trailing_comment_at(text: &str) -> Option<usize> {
+    text.match_indices('#').map(|(at, _)| at).find(|&at| {
+        let before = text[..at].chars().next_back();
+        let after = text[at + 1..].chars().next();
         before.is_none_or(char::is_whitespace) || after.is_some_and(|next| !next.is_ascii_graphic())
     })
 }
@@ -98,10 +103,12 @@ fn parse_lines(
             logical.pop();
             logical.push_str(lines.next().unwrap_or_default().1.trim_start());
         }
+        // A comment after a value is reported later, and only if its setting has an effect.
+        let setting = &logical[..trailing_comment_at(&logical).unwrap_or(logical.len())];
         // UTF-16 without a byte order mark is valid UTF-8, in which every key would be unknown.
         let pair = if logical.contains('\0') {
             Err("the file is binary, or UTF-16 without a byte order mark; save it as UTF-8")
-        } else if decoded.is_damaged(&logical) {
+        } else if decoded.is_damaged(setting) {
             Err("it is not valid UTF-8; save the file as UTF-8")
         } else {
             parse(&logical)
@@ -316,6 +323,7 @@ mod tests {
         for bytes in [&b"#\xbc\xaf\xc8\xba\0\xff\na=1"[..], b"# ends in \x95\\\na=1", b"! \xe9\ra=1"] {
             assert_eq!(parse_startup(bytes), Ok(vec![pair("a", "1")]), "{}", bytes.escape_ascii());
         }
+        assert_eq!(parse(b"a=1 #\xbc"), Ok(vec![pair("a", "1 #\u{fffd}")]));
         assert_eq!(parse("a=\u{fffd}"), Ok(vec![pair("a", "\u{fffd}")]));
     }
 

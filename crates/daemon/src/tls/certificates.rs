@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use settings::encoding::Decoded;
 use tls::{Authorities, ClientAuth, ClientTls, Identity, MemberTls, Policy, ServerTls, Trust};
 
 use super::settings::{ClientAuthMode, Paths, Settings};
@@ -142,8 +143,25 @@ fn reload<T, const N: usize>(
     }
 }
 
+/// The text between the PEM blocks may be in any encoding, as the comments of a CA bundle are.
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    files::read_text(path, MAX_FILE_SIZE)
-        .map(String::into_bytes)
-        .map_err(|e| format!("read {}: {e}", path.display()))
+    let bytes = files::read(path, MAX_FILE_SIZE).map_err(|e| format!("read {}: {e}", path.display()))?;
+    Ok(Decoded::new(&bytes).text.into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pem_file_may_have_a_byte_order_mark_or_comments_in_another_encoding() {
+        let pem = tls::testing::Authority::new("cluster").pem();
+        let file = tempfile::NamedTempFile::new().unwrap();
+
+        for start in [&b"\xef\xbb\xbf"[..], b"# \xbc\xaf\xc8\xba\n"] {
+            std::fs::write(&file, [start, pem.as_bytes()].concat()).unwrap();
+
+            assert!(Authorities::from_pem(&read(file.path()).unwrap()).is_ok(), "{}", start.escape_ascii());
+        }
+    }
 }
