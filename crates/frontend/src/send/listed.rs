@@ -70,7 +70,7 @@ async fn try_queues(
     let mut next =
         batch.key.map_or_else(|| any_queue(cluster, topic, batch, &skipped), |key| queue_of(topic, key));
     let mut temporary = None;
-    let mut permanent = None;
+    let mut permanent: Option<ResponseError> = None;
 
     while let Some((broker, id)) = next {
         let result = match cluster.confirm_list(batch.topic, topic, broker, deadline).await {
@@ -91,7 +91,8 @@ async fn try_queues(
         match cause {
             Cause::Final => return Err(Rejection::Permanent(error)),
             _ if cause.is_temporary(Sender::Frontend) => temporary = Some(error.message),
-            _ => permanent = Some(error),
+            // An internal error outranks a later rejection, because the message may have been stored.
+            _ => permanent = permanent.filter(|earlier| earlier.code >= Code::InternalError).or(Some(error)),
         }
 
         cluster.topics.limit_age(batch.topic, MAX_ROUTE_AGE);
