@@ -195,8 +195,7 @@ fn dedup_key(waiting: &Waiting) -> String {
 
 #[cfg(test)]
 mod tests {
-    use planner::step::Action;
-    use planner::step::WaitReason;
+    use planner::step::{Action, WaitReason};
 
     use super::*;
 

@@ -22,17 +22,15 @@ use crate::documents::Declared;
 use crate::event::Event;
 use crate::exposure::Advertise;
 use crate::files::{self, DataDir};
-use crate::health;
 use crate::member_queries::{admin_port, groups, member_queries};
 use crate::member_states::MemberStates;
 use crate::model::{ClusterModel, Rejected};
 use crate::options::LocalOptions;
 use crate::placement::{HostLayout, Placement, store};
 use crate::progress::ProgressReporter;
-use crate::secrets;
 use crate::start_error::StartError;
-use crate::state_file;
 use crate::supervisor::Listener;
+use crate::{health, secrets, state_file};
 
 mod archive;
 mod processes;

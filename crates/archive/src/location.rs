@@ -1,9 +1,10 @@
 //! Where an archive is, and how to access it.
 
-use settings::archive_url::Url;
-use settings::encoding::decode;
 use std::path::PathBuf;
 use std::sync::Arc;
+
+use settings::archive_url::Url;
+use settings::encoding::decode;
 
 use crate::bucket::Bucket;
 use crate::bucket::directory::Directory;

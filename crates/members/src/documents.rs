@@ -9,8 +9,7 @@ use client::{Client, Connections, RequestError, namesrv, replica, survey, users}
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
-use planner::observed::GroupState;
-use planner::observed::ReaderId;
+use planner::observed::{GroupState, ReaderId};
 use protocol::bodies::acl::subject;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;

@@ -10,10 +10,9 @@ use client::{Connections, namesrv};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use planner::observed::ReaderId;
 use planner::observed::{
     ExclusiveMetadata, GroupState, IdleGroup, LateReader, Observation, ObservedBroker, ObservedController,
-    ObservedDrain, ObservedTopics,
+    ObservedDrain, ObservedTopics, ReaderId,
 };
 use planner::queue_lists::ListChange;
 use planner::step::ControllerCommand;

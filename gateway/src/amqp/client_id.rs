@@ -121,8 +121,8 @@ impl Claim {
         if !self.is_cluster_wide {
             return Vec::new();
         }
-        let (masters, deadline) =
-            (self.amqp.gateway.cluster.all_masters().await, Instant::now() + CALL_TIMEOUT);
+        let masters = self.amqp.gateway.cluster.all_masters().await;
+        let deadline = Instant::now() + CALL_TIMEOUT;
         let (mut calls, mut responses, mut until) = (FuturesUnordered::new(), Vec::new(), deadline);
         for (_, master) in &masters {
             calls.push(master.call(request, deadline));

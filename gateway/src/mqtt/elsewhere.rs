@@ -85,10 +85,8 @@ pub async fn store(peer: &Peer, copies: Vec<Copy>) -> Result<(), Rejection> {
 
 async fn is_missing_at_home(mqtt: &Mqtt, topic: &str) -> Result<bool, ResponseError> {
     let fields = Fields(&[("topic", topic)]);
-    let (request, deadline) = (
-        Request::new(RequestCode::GET_TOPIC_CONFIG, &fields),
-        Instant::now() + mqtt.gateway.config.send_timeout,
-    );
+    let request = Request::new(RequestCode::GET_TOPIC_CONFIG, &fields);
+    let deadline = Instant::now() + mqtt.gateway.config.send_timeout;
     match mqtt.gateway.cluster.call_with_retry(mqtt.home.name(), request, deadline).await {
         Err(error) if error.code != Code::ProxyTimeout => Ok(true),
         response => {

@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 use client::{Client, Connections, now_ms, replica};
 use protocol::bodies::subscriptions::{LossCount, Losses, RemovedLosses};
 
-use super::QueryError;
-use super::open_all;
 use super::remaining::Outstanding;
-use super::try_join_limited;
+use super::{QueryError, open_all, try_join_limited};
 use crate::DrainTarget;
 
 /// Maximum number of counts per request.

@@ -5,9 +5,7 @@ use std::ops::Range;
 
 use admin::transactions::{self, Open};
 use client::{Client, Connections, now_ms, queue_layouts, replica, survey};
-use planner::observed::GroupState;
-use planner::observed::ObservedTopics;
-use planner::observed::ReaderId;
+use planner::observed::{GroupState, ObservedTopics, ReaderId};
 use protocol::bodies::open_transactions::OpenTransaction;
 use protocol::bodies::queue_layout::PauseQueues;
 use queue_list::LayoutState;

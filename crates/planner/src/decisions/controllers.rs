@@ -15,7 +15,7 @@ use crate::running::stored_config;
 use crate::step::{Disruption, Step, WaitReason, Waiting};
 use crate::topology::{ControllerTopology, VolumeTemplate};
 
-/// Returns the current controller topology, and adds the steps for the controllers' volumes.
+/// Returns the current controller topology.
 pub(crate) fn topology(
     desired: &Desired,
     members: &ObservedMembers,

@@ -1,10 +1,11 @@
 //! Reads the credentials and the CA file of a location.
 
-use settings::archive_url::Provider;
-use settings::encoding::decode;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
+
+use settings::archive_url::Provider;
+use settings::encoding::decode;
 
 use crate::Location;
 
