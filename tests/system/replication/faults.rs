@@ -22,8 +22,7 @@ use crate::replication::{
 
 /// Allowed memory growth of the master during a slave fault. Caches fill up, but nothing is buffered for slaves.
 const MAX_MEMORY_GROWTH: u64 = 32 << 20;
-/// Bytes that a slave's disk has left when it is full: less than a segment, and more than the percent from which old
-/// segments would be deleted to make room.
+/// Bytes that a slave's disk has left when it is full: less than a segment.
 const LEFT_ON_A_FULL_DISK: u64 = 3 << 20;
 
 #[test]
@@ -105,6 +104,8 @@ fn a_slave_with_a_full_disk_catches_up_when_there_is_space_again() {
         inject: |group| Some(fill_disk(group)),
         slave_disk: Some(256),
         slave_config: &[
+            // The slave must keep every message, however little space the filler leaves.
+            ("cleanFileForciblyEnable", "false"),
             ("diskMaxUsedSpaceRatio", "99"),
             ("diskSpaceCleanForciblyRatio", "99"),
             ("diskSpaceWarningLevelRatio", "100"),
