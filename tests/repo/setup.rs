@@ -93,10 +93,10 @@ fn a_disk_on_which_brokers_would_reject_sends_is_named() {
         let (used, free) = (used_gib << 20, (100 - used_gib) << 20);
         machine.stub("df", &format!("echo header; echo /dev/vda 999999999 {used} {free} 0% /"));
     };
-    report(85);
+    report(95);
     let errors = machine.fails("disk-space", &[]);
-    assert!(errors.contains("has 15 GiB free") && errors.contains("Free 3 GiB more"), "{errors}");
-    report(80);
+    assert!(errors.contains("has 5 GiB free") && errors.contains("Free 4 GiB more"), "{errors}");
+    report(92);
     assert!(script("disk-space").env("PATH", machine.0.path().join("bin")).status().unwrap().success());
 }
 

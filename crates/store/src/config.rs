@@ -10,7 +10,8 @@ use crate::retention::RetentionPolicy;
 pub struct StoreConfig {
     /// Root directory (`storePathRootDir`).
     pub dir: PathBuf,
-    /// Size of new commit log segments (`mappedFileSizeCommitLog`). Existing segments keep their size.
+    /// Size of new commit log segments (`mappedFileSizeCommitLog`). Existing segments keep their size. With 0, the
+    /// store chooses; see [`crate::Store::segment_bytes`].
     pub segment_bytes: u64,
     /// Maximum record size: the body limit (`maxMessageSize`) plus 64 KiB.
     pub max_record_bytes: usize,
@@ -39,7 +40,7 @@ impl StoreConfig {
     pub fn new(dir: impl Into<PathBuf>) -> StoreConfig {
         StoreConfig {
             dir: dir.into(),
-            segment_bytes: 1 << 30,
+            segment_bytes: 0,
             max_record_bytes: 4 * 1024 * 1024 + 64 * 1024,
             cache_bytes: 64 << 20,
             flush_interval: Duration::from_millis(500),

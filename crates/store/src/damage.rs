@@ -18,7 +18,6 @@ use crate::index::queue::{Entry, Queue};
 use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
-use crate::torn;
 
 /// Maximum number of tracked damaged ranges. Further ranges are detected again after these are repaired.
 const MAX_RANGES: usize = 4096;
@@ -144,7 +143,7 @@ impl Store {
 
         if rewritten > 0 || !sums.is_empty() {
             if segment.file.len()? < segment.size {
-                torn::reserve(&segment, segment.size)?;
+                segment.file.set_len(segment.size)?;
             }
             let stop = |e: &io::Error| self.fail(format!("sync segment {:020}: {e}", segment.base));
             segment.file.sync().inspect_err(stop)?;

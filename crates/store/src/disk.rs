@@ -62,7 +62,7 @@ pub trait File: Send + Sync {
     fn sync(&self) -> io::Result<()>;
     /// Reserves space up to `len` and extends the file to that length; new bytes read as zeros.
     fn allocate(&self, len: u64) -> io::Result<()>;
-    /// Truncates or extends the file; new bytes read as zeros.
+    /// Truncates or extends the file; new bytes read as zeros, and take no space until they are written.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Returns the length.
     fn len(&self) -> io::Result<u64>;

@@ -12,6 +12,8 @@
 //!   [`retention`] (old segments)
 //! - Controller mode: `confirmed` (confirm offset), and `epochs`, `unclean_shutdown` and `starts` (offsets of idle
 //!   queues), which persist through `meta_file`
+//! - A full disk: `room` measures it, `limits` decides which writes stop, `reserve` keeps space for the last ones, and
+//!   `segment_size` fits segments to the disk
 //! - `usage`, `topic_sizes`: how fast the disk fills, and which topics take the space
 //! - `invariants`: assertions on the log's offsets and segments
 //! - [`heap`]: returns a thread's unused memory to the kernel
@@ -36,16 +38,20 @@ mod holes;
 pub mod index;
 mod invariants;
 mod item;
+mod limits;
 mod log;
 mod meta_file;
 mod recover;
 mod reindex;
+mod reserve;
 mod reset;
 pub mod retention;
+mod room;
 mod scan;
 mod scrub;
 mod seal;
 mod segment;
+mod segment_size;
 pub mod set_aside;
 mod space;
 mod starts;
@@ -62,6 +68,7 @@ pub use config::StoreConfig;
 pub use damage::Unreadable;
 pub use epochs::{Epoch, EpochError, Epochs};
 pub use index::queue::{Entry, Queue};
+pub use limits::Purpose;
 pub use log::error::ReadError;
 pub use log::find::{FoundRecords, KeySearch};
 pub use log::follow::AppendLogError;
@@ -70,6 +77,7 @@ pub use log::range::LogRead;
 pub use log::tail::{AppendError, Batch, RoleGeneration, Stored};
 pub use log::whole::{InvalidRecord, WholePrefix, whole_records};
 pub use scrub::Scrub;
+pub use segment_size::STANDARD_SEGMENT_BYTES;
 pub use starts::QueueStarts;
 pub use store::{OpenError, Store};
 pub use truncate::TruncateError;

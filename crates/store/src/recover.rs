@@ -11,7 +11,6 @@ use std::sync::Arc;
 use tracing::warn;
 
 use crate::checksums::{self, Checksums};
-use crate::config::StoreConfig;
 use crate::disk::{self, Create, Disk};
 use crate::dropped::DeletedTopics;
 use crate::index::keys::{ActiveKeys, Keys};
@@ -23,7 +22,7 @@ use crate::scan::{ScanEnd, scan_for_index, skip_damage};
 use crate::segment::{self, Segment};
 use crate::store::OpenError;
 use crate::time::next_store_time;
-use crate::torn::{discard_torn_tail, reserve};
+use crate::torn::discard_torn_tail;
 
 /// The state rebuilt by recovery.
 #[derive(Default)]
@@ -53,6 +52,8 @@ pub(crate) struct RecoveryContext<'d> {
     pub disk: &'d dyn Disk,
     pub log: &'d Path,
     pub index: &'d Path,
+    /// The size of new segments.
+    pub segment_bytes: u64,
     /// The store has run in controller mode, so other replicas can supply missing data.
     pub is_replicated: bool,
     /// Called at every step, so that the caller can distinguish a long recovery from a stalled one.
@@ -62,7 +63,6 @@ pub(crate) struct RecoveryContext<'d> {
 /// Opens all segments and indexes. Creates the first segment of an empty store.
 pub(crate) fn recover(
     context: &RecoveryContext<'_>,
-    config: &StoreConfig,
     dropped: &DeletedTopics,
 ) -> Result<Recovered, OpenError> {
     remove_temp_files(context)?;
@@ -72,11 +72,11 @@ pub(crate) fn recover(
     context.disk.sync_dir(context.index)?;
 
     let mut damaged = Vec::new();
-    let mut segments = open_segments(context, config, &mut damaged)?;
+    let mut segments = open_segments(context, &mut damaged)?;
     let mut r = Recovered { damaged, ..Recovered::default() };
     let begin = load_orphans(context, segments.first().map(|s| s.base), dropped, &r.queues)?;
     if segments.is_empty() {
-        let first = Segment::create(context.disk, context.log, begin, config.segment_bytes)?;
+        let first = Segment::create(context.disk, context.log, begin, context.segment_bytes)?;
         context.disk.sync_dir(context.log)?;
         segments.push(first);
     }
@@ -93,7 +93,7 @@ pub(crate) fn recover(
 
     remove_stale_files(context, &r.segments)?;
     if r.segments.last().is_some_and(|s| s.end() == r.end) {
-        let next = Segment::create(context.disk, context.log, r.end, config.segment_bytes)?;
+        let next = Segment::create(context.disk, context.log, r.end, context.segment_bytes)?;
         context.disk.sync_dir(context.log)?;
         r.segments.push(next);
         r.active_keys = Arc::default();
@@ -116,7 +116,7 @@ fn durable_end(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) -> io::
     Ok(0)
 }
 
-/// Detects a last segment file that is shorter than its allocated size. Call before [`recover`] extends it with zeros.
+/// Detects a last segment file that is shorter than its full size. Call before [`recover`] extends it with zeros.
 /// If it is short, calls `found`, then removes an index file that covers more than remains, so that the segment is
 /// scanned.
 ///
@@ -124,7 +124,6 @@ fn durable_end(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) -> io::
 /// ignored.
 pub(crate) fn detect_truncation(
     context: &RecoveryContext<'_>,
-    config: &StoreConfig,
     found: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
     let mut bases = segment::list_bases(context.disk, context.log)?;
@@ -140,7 +139,7 @@ pub(crate) fn detect_truncation(
     let Some(&base) = bases.last() else { return Ok(()) };
     let last = Segment::open(context.disk, context.log, base, Create::No)?;
     // If checksums cover the missing range, it is repaired instead.
-    if last.size >= config.segment_bytes || last.checksums.durable_end()? > last.size {
+    if last.size >= context.segment_bytes || last.checksums.durable_end()? > last.size {
         return Ok(());
     }
 
@@ -156,7 +155,7 @@ pub(crate) fn detect_truncation(
     context.disk.remove(&sealed::path(context.index, base))
 }
 
-/// Returns whether a segment was preallocated and never written.
+/// Returns whether a segment was created in advance and never written.
 fn is_spare(context: &RecoveryContext<'_>, base: u64) -> io::Result<bool> {
     let segment = Segment::open(context.disk, context.log, base, Create::No)?;
     let mut head = [0; 8];
@@ -211,11 +210,10 @@ fn remove_temp_files(context: &RecoveryContext<'_>) -> Result<(), OpenError> {
 /// length is padded with zeros, and that range is added to `damaged`.
 fn open_segments(
     context: &RecoveryContext<'_>,
-    config: &StoreConfig,
     damaged: &mut Vec<Range<u64>>,
 ) -> Result<Vec<Arc<Segment>>, OpenError> {
     let mut bases = segment::list_bases(context.disk, context.log)?;
-    bases.extend(lost_segments(context, config, &bases)?);
+    bases.extend(lost_segments(context, &bases)?);
     bases.sort_unstable();
 
     let mut segments = Vec::new();
@@ -226,9 +224,9 @@ fn open_segments(
         let size = match bases.get(i + 1) {
             Some(next) if next - base <= found.size.max(durable_len) => next - base,
             // A power loss may have truncated the checksum file too.
-            Some(next) if durable_len > found.size && next - base <= config.segment_bytes => next - base,
+            Some(next) if durable_len > found.size && next - base <= context.segment_bytes => next - base,
             Some(next) => return Err(OpenError::Gap { end: base + found.size, next: *next }),
-            None => found.size.max(durable_len).max(config.segment_bytes),
+            None => found.size.max(durable_len).max(context.segment_bytes),
         };
 
         if durable_len > found.size {
@@ -237,7 +235,7 @@ fn open_segments(
         }
         if size > found.size {
             // This also covers a crash between truncating and extending the last segment.
-            reserve(&found, size)?;
+            found.file.set_len(size)?;
         }
         segments.push(if size == found.size { found } else { Segment::resized(&found, size) });
     }
@@ -247,11 +245,7 @@ fn open_segments(
 /// Creates empty files for segments of which only the checksums remain, and returns their bases. Segments before the
 /// first one are recreated only if a replica can supply them: the log is valid without them, and administrators delete
 /// them to free space.
-fn lost_segments(
-    context: &RecoveryContext<'_>,
-    config: &StoreConfig,
-    present: &[u64],
-) -> io::Result<Vec<u64>> {
+fn lost_segments(context: &RecoveryContext<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
     let first = present.iter().min().copied().unwrap_or(0);
     let indexed = index_bases(context)?;
     let mut lost = Vec::new();
@@ -261,7 +255,7 @@ fn lost_segments(
 
     // Segments are sealed in order, and retention never deletes an unsealed one.
     let mut unsealed_from = first;
-    while let Some(base) = unsealed_from.checked_sub(config.segment_bytes)
+    while let Some(base) = unsealed_from.checked_sub(context.segment_bytes)
         && checksummed.contains(&base)
         && indexed.last().is_none_or(|sealed| *sealed < base)
     {

@@ -133,8 +133,7 @@ impl Store {
         *spare = None;
 
         let recovery_context = self.recovery_context();
-        let recovered =
-            recover::recover(&recovery_context, &self.config, &self.dropped).map_err(io::Error::other);
+        let recovered = recover::recover(&recovery_context, &self.dropped).map_err(io::Error::other);
         let done = recovered.and_then(|found| {
             if found.end == tail.write {
                 self.install_recovered(found, &mut tail)
@@ -158,6 +157,7 @@ impl Store {
             disk: &*self.disk,
             log: &self.log_dir,
             index: &self.index_dir,
+            segment_bytes: self.segment_bytes(),
             is_replicated,
             progress: &|| (),
         }
@@ -173,7 +173,7 @@ impl Store {
         let temporary = segment::path(&self.log_dir, segment.base).with_extension("tmp");
         let write = || {
             let file = self.disk.open(&temporary, Create::Fresh)?;
-            file.allocate(segment.size)?;
+            file.set_len(segment.size)?;
             let len = segment.end().min(log_end) - segment.base;
             for at in (0..len).step_by(CHUNK as usize) {
                 let mut bytes = vec![0; (len - at).min(CHUNK) as usize];

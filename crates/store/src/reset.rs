@@ -36,7 +36,7 @@ impl Store {
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
 
-        if begin.checked_add(self.config.segment_bytes).is_none_or(|end| end > i64::MAX as u64) {
+        if begin.checked_add(self.segment_bytes()).is_none_or(|end| end > i64::MAX as u64) {
             let why = format!("reset the log to {begin}: no segment fits after that offset");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
@@ -97,7 +97,7 @@ impl Store {
         self.sync_dir(&self.config.dir)?;
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, 0)?;
 
-        let first = Segment::create(&*self.disk, &self.log_dir, begin, self.config.segment_bytes)?;
+        let first = Segment::create(&*self.disk, &self.log_dir, begin, self.segment_bytes())?;
         self.sync_dir(&self.log_dir)?;
         Ok(first)
     }

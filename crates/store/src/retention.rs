@@ -1,6 +1,6 @@
 //! Decides which segments to delete; see "Retention" in docs/internals/protocol.md. Expired segments are deleted at the
-//! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too,
-//! except the last, unless the policy forbids it. Does no I/O.
+//! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too:
+//! those that are consumed or, if the policy allows it, all but the last. Does no I/O.
 
 /// When segments are deleted and when writes are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,11 +11,12 @@ pub struct RetentionPolicy {
     pub delete_hours: Vec<u8>,
     /// Disk usage at which expired segments are deleted immediately (`diskMaxUsedSpaceRatio`).
     pub max_used_percent: u8,
-    /// Disk usage at which any segment but the last is deleted, oldest first (`diskSpaceCleanForciblyRatio`).
+    /// Disk usage at which unexpired segments are deleted, oldest first (`diskSpaceCleanForciblyRatio`).
     pub force_percent: u8,
-    /// Whether `force_percent` applies (`cleanFileForciblyEnable`). If not, the disk fills until writes are rejected.
+    /// Whether `force_percent` also applies to unread messages (`cleanFileForciblyEnable`). If not, they fill the disk
+    /// until sends are rejected.
     pub deletes_unexpired: bool,
-    /// Disk usage at which writes are rejected (`diskSpaceWarningLevelRatio`).
+    /// Disk usage at which sends are rejected (`diskSpaceWarningLevelRatio`).
     pub reject_percent: u8,
 }
 
@@ -44,6 +45,17 @@ pub enum Keep {
     From(u64),
     /// Retain unexpired segments at any disk usage, because another replica has space and can become the master.
     Unexpired,
+}
+
+/// What protects segments besides their age.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Protected {
+    /// Data from this physical offset on is retained at any age and disk usage, because it is scheduled or not archived.
+    pub hold: u64,
+    /// What the other replicas need.
+    pub keep: Keep,
+    /// The physical offset of the first message that may be unread.
+    pub unread: u64,
 }
 
 /// Maximum segments deleted per pass, as in Java RocketMQ. Passes are 10 s apart.
@@ -77,23 +89,29 @@ pub fn correct_future_times(sealed: &mut [SegmentInfo], now_ms: i64) {
     }
 }
 
-/// Returns the bases of the segments to delete now, oldest first. `sealed` must exclude the active segment. Data from
-/// the offset `hold` on is retained at any age and disk usage, because it holds scheduled messages.
+/// Returns the bases of the segments to delete now, oldest first. `sealed` must exclude the active segment.
 pub fn decide_removal(
     sealed: &[SegmentInfo],
-    hold: u64,
-    keep: Keep,
+    protected: Protected,
     now_ms: i64,
     used_percent: u8,
     policy: &RetentionPolicy,
 ) -> Vec<u64> {
-    let hour = (now_ms.rem_euclid(86_400_000) / 3_600_000) as u8;
-    let forced = policy.deletes_unexpired && used_percent >= policy.force_percent && keep != Keep::Unexpired;
-    let hold = match keep {
-        Keep::From(begin) if !forced => hold.min(begin),
-        _ => hold,
+    let Protected { hold, keep, unread } = protected;
+    let early_end = match keep {
+        Keep::Unexpired => 0,
+        _ if policy.deletes_unexpired && used_percent >= policy.force_percent => u64::MAX,
+        _ if used_percent >= policy.force_percent.min(policy.reject_percent) => unread,
+        _ => 0,
     };
 
+    let mut removable = sealed.iter().take_while(|s| s.end <= hold).peekable();
+    // One at a time, because that may already be enough.
+    if let Some(oldest) = removable.next_if(|s| s.end <= early_end) {
+        return vec![oldest.base];
+    }
+
+    let hour = (now_ms.rem_euclid(86_400_000) / 3_600_000) as u8;
     let due = used_percent >= policy.force_percent
         || used_percent >= policy.max_used_percent
         || policy.delete_hours.contains(&hour);
@@ -101,13 +119,9 @@ pub fn decide_removal(
         return Vec::new();
     }
 
-    sealed
-        .iter()
-        .take_while(|s| s.end <= hold)
-        .take_while(|s| forced || s.is_expired(now_ms, policy))
-        .take(if forced { 1 } else { MAX_REMOVALS })
-        .map(|s| s.base)
-        .collect()
+    let kept_from = if let Keep::From(begin) = keep { begin } else { u64::MAX };
+    let expired = removable.take_while(|s| s.end <= kept_from && s.is_expired(now_ms, policy));
+    expired.take(MAX_REMOVALS).map(|s| s.base).collect()
 }
 
 /// Returns the physical offset up to which segments will soon be deleted, so that records that must outlive them can be
@@ -125,17 +139,6 @@ pub fn decide_expiring(
     sealed[..count].last().map_or(0, |s| s.end)
 }
 
-/// Returns whether disk usage is too high for writes.
-pub fn rejects_writes(used_percent: u8, policy: &RetentionPolicy) -> bool {
-    used_percent >= policy.reject_percent
-}
-
-/// Returns whether disk usage is too high even for writes that free old segments. These may use half of the space above
-/// the normal limit.
-pub fn rejects_all_writes(used_percent: u8, policy: &RetentionPolicy) -> bool {
-    used_percent >= policy.reject_percent + (100 - policy.reject_percent.min(100)).div_ceil(2)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,6 +153,7 @@ mod tests {
             .zip(0..)
             .map(|(h, base)| SegmentInfo { base, end: base + 1, last_store_time: day - h * HOUR })
             .collect();
+        let free = Protected { hold: u64::MAX, keep: Keep::Nothing, unread: 0 };
         let cases: [(&str, i64, u8, &[u64]); 6] = [
             ("not the hour", day, 50, &[]),
             ("the hour", day + 4 * HOUR, 50, &[0, 1]),
@@ -159,16 +163,28 @@ mod tests {
             ("the hour, later", day + 28 * HOUR, 10, &[0, 1, 2]),
         ];
         for (what, now, used, want) in cases {
-            assert_eq!(decide_removal(&sealed, u64::MAX, Keep::Nothing, now, used, &policy), want, "{what}");
+            assert_eq!(decide_removal(&sealed, free, now, used, &policy), want, "{what}");
         }
-        let held = |hold, used| decide_removal(&sealed, hold, Keep::Nothing, day + 4 * HOUR, used, &policy);
+        let held =
+            |hold, used| decide_removal(&sealed, Protected { hold, ..free }, day + 4 * HOUR, used, &policy);
         assert_eq!(held(1, 50), [0], "held segments do not expire");
         assert_eq!(held(0, 99), [] as [u64; 0], "held segments survive a full disk");
         let rejecting = RetentionPolicy { deletes_unexpired: false, ..policy.clone() };
-        let full = decide_removal(&sealed, u64::MAX, Keep::Nothing, day, 99, &rejecting);
+        let full = decide_removal(&sealed, free, day, 99, &rejecting);
         assert_eq!(full, [0, 1], "a full disk takes only what has expired");
-        assert!(!rejects_writes(89, &policy));
-        assert!(rejects_writes(90, &policy));
-        assert_eq!([94, 95].map(|used| rejects_all_writes(used, &policy)), [false, true]);
+
+        let early = |protected, used| decide_removal(&sealed[2..], protected, day, used, &rejecting);
+        let consumed = Protected { unread: 3, ..free };
+        assert_eq!(early(consumed, 85), [2], "and what is consumed");
+        assert_eq!(early(Protected { keep: Keep::From(0), ..consumed }, 85), [2]);
+        let kept = [
+            ("there is room", consumed, 84),
+            ("unread", Protected { unread: 2, ..free }, 99),
+            ("scheduled", Protected { hold: 2, ..consumed }, 99),
+            ("another replica has room", Protected { keep: Keep::Unexpired, ..consumed }, 99),
+        ];
+        for (why, protected, used) in kept {
+            assert_eq!(early(protected, used), [] as [u64; 0], "{why}");
+        }
     }
 }

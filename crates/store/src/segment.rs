@@ -27,14 +27,14 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
-    /// Creates and preallocates a segment file. Its length is made durable before its name can be. The caller syncs the
-    /// directory.
+    /// Creates a segment file. It is sparse, so that disk usage grows with the log and not by whole segments. Its length
+    /// is made durable before its name can be. The caller syncs the directory.
     pub fn create(disk: &dyn Disk, dir: &Path, base: u64, size: u64) -> io::Result<Arc<Segment>> {
         let path = path(dir, base);
         let file = disk.open(&path, Create::Fresh)?;
-        let allocated = file.allocate(size).and_then(|()| file.sync());
-        allocated.and_then(|()| Segment::from_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
-            // Free the space of the partial file. A retry starts with an empty file anyway.
+        let extended = file.set_len(size).and_then(|()| file.sync());
+        extended.and_then(|()| Segment::from_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
+            // The next start would take a short file for a truncated segment.
             let _ = disk.remove(&path);
         })
     }

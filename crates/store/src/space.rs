@@ -1,17 +1,14 @@
-//! Disk space management: deletes old segments, and rejects writes before the disk is completely full.
+//! Deletes old segments, as [`crate::retention`] decides.
 
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tracing::{info, warn};
 
-use crate::checksums;
-use crate::disk::{self, Create, Space};
-use crate::retention::{self, Keep, RetentionPolicy, SegmentInfo};
+use crate::disk;
+use crate::retention::{self, Keep, Protected, RetentionPolicy, SegmentInfo};
 use crate::segment::{self, Segment};
-use crate::set_aside;
 use crate::store::Store;
 
 impl Store {
@@ -26,17 +23,36 @@ impl Store {
         }
 
         let keep = *self.keep.lock();
-        self.remove_by(now_ms, keep, || self.retention.lock().clone());
+        self.remove_by(now_ms, keep, 0, || self.retention.lock().clone());
+    }
+
+    /// Returns whether only [`Store::remove_consumed`] can free space before segments expire, and may soon have to.
+    pub fn awaits_consumers(&self) -> bool {
+        let deletes_unexpired = self.retention.lock().deletes_unexpired;
+        !deletes_unexpired && !self.has_room(0)
+    }
+
+    /// Returns whether the disk is so full that unexpired segments should be deleted.
+    pub fn needs_space(&self) -> bool {
+        let policy = self.retention.lock();
+        self.used_percent() >= policy.force_percent.min(policy.reject_percent)
+    }
+
+    /// Like [`Store::enforce_retention`], but while the store [needs space](Store::needs_space), it also deletes
+    /// unexpired segments before the physical offset `unread`. Blocks on disk I/O.
+    pub fn remove_consumed(&self, now_ms: i64, unread: u64) {
+        let keep = *self.keep.lock();
+        self.remove_by(now_ms, keep, unread, || self.retention.lock().clone());
     }
 
     /// Deletes expired segments regardless of the hour. Blocks on disk I/O.
     pub fn remove_expired(&self, now_ms: i64) {
         let any_hour =
             || RetentionPolicy { delete_hours: (0..24).collect(), ..self.retention.lock().clone() };
-        self.remove_by(now_ms, Keep::Nothing, any_hour);
+        self.remove_by(now_ms, Keep::Nothing, 0, any_hour);
     }
 
-    fn remove_by(&self, now_ms: i64, keep: Keep, policy: impl Fn() -> RetentionPolicy) {
+    fn remove_by(&self, now_ms: i64, keep: Keep, unread: u64, policy: impl Fn() -> RetentionPolicy) {
         let _guard = self.maintenance.lock();
         self.seal_pending_locked();
 
@@ -50,7 +66,8 @@ impl Store {
             let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
             let policy = policy();
             let sealed = self.sealed_segments(now_ms);
-            let removable = retention::decide_removal(&sealed, hold, keep, now_ms, used, &policy);
+            let removable =
+                retention::decide_removal(&sealed, Protected { hold, keep, unread }, now_ms, used, &policy);
             if removable.is_empty() {
                 return;
             }
@@ -61,7 +78,8 @@ impl Store {
                 }
                 let early = sealed.iter().any(|s| s.base == base && !s.is_expired(now_ms, &policy));
                 // With an archive, consumers can still read it.
-                if early && self.archive_hold.load(Ordering::Relaxed) == u64::MAX {
+                if early && policy.deletes_unexpired && self.archive_hold.load(Ordering::Relaxed) == u64::MAX
+                {
                     *self.removed_early_ms.lock() = Some(now_ms);
                 }
                 info!(base, used_percent = used, early, "segment removed");
@@ -92,15 +110,6 @@ impl Store {
         *self.keep.lock() = keep;
     }
 
-    /// Returns whether disk usage would stay below all retention thresholds after adding `bytes`. Blocks on disk I/O
-    /// unless `bytes` is 0.
-    pub fn has_room(&self, bytes: u64) -> bool {
-        let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
-        let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
-        let policy = self.retention.lock();
-        used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
-    }
-
     /// Returns the physical offset up to which segments will soon be deleted; see [`retention::decide_expiring`].
     pub fn expiring_end(&self, now_ms: i64) -> u64 {
         let sealed = self.sealed_segments(now_ms);
@@ -111,49 +120,6 @@ impl Store {
     pub(crate) fn is_oldest_pinned(&self) -> bool {
         let hold = self.hold.load(Ordering::Relaxed);
         self.segments.read().front().is_some_and(|oldest| oldest.end() > hold)
-    }
-
-    /// Measures disk usage and updates whether writes are rejected. Returns `None` if the usage cannot be read.
-    pub(crate) fn refresh_usage(&self) -> Option<u8> {
-        // Wait for any preallocation: a failing one briefly fills the disk, which would cause old segments to be
-        // deleted.
-        let _no_reservation = self.spare.lock();
-        let space = self.space().inspect_err(|e| warn!("cannot measure disk usage: {e}")).ok()?;
-        let used = space.used_percent();
-        self.used_percent.store(used, Ordering::Relaxed);
-
-        let refused = retention::rejects_writes(used, &self.retention.lock());
-        if self.full.swap(refused, Ordering::Relaxed) != refused {
-            warn!(used_percent = used, refused, "disk usage crossed the limit for writes");
-        }
-        Some(used)
-    }
-
-    /// Returns the space of the file system or of the configured quota, whichever is fuller.
-    pub fn space(&self) -> io::Result<Space> {
-        let all = self.disk.space(&self.log_dir)?;
-        Ok(self.quota_space()?.filter(|own| own.used_percent() > all.used_percent()).unwrap_or(all))
-    }
-
-    /// Returns the space of the configured quota, if there is one.
-    pub(crate) fn quota_space(&self) -> io::Result<Option<Space>> {
-        let Some(total) = self.config.space_bytes else { return Ok(None) };
-
-        let mut used_bytes = 0;
-        let checksums = checksums::dir(&self.log_dir);
-        let set_aside = set_aside::dir(&self.log_dir);
-        for dir in [&self.log_dir, &self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
-            for name in disk::list_if_exists(&*self.disk, dir)? {
-                used_bytes += self.file_bytes(&dir.join(name));
-            }
-        }
-
-        Ok(Some(Space { total, free: total.saturating_sub(used_bytes) }))
-    }
-
-    /// Returns the size of a file. One that was removed meanwhile counts as empty.
-    pub(crate) fn file_bytes(&self, path: &Path) -> u64 {
-        self.disk.open(path, Create::No).and_then(|file| file.len()).unwrap_or(0)
     }
 
     pub(crate) fn sealed_segments(&self, now_ms: i64) -> Vec<SegmentInfo> {

@@ -12,16 +12,19 @@
 //! | `dropped.json` | `dropped.rs` |
 //! | `epochs.json`, `doubt.json`, `starts.json` | `epochs.rs`, `unclean_shutdown.rs`, `starts.rs`; in controller mode |
 //! | `archive.json` | the broker's relation to its archive, if it has one |
+//! | `segments.json` | `segment_size.rs` |
+//! | `reserve` | `reserve.rs` |
 //! | `lock` | held while the store is open |
 //!
-//! Lock order: `maintenance`, `tail`, `spare`, `flushing`, `unconfirmed`, then at most one of the others.
+//! Lock order: `maintenance`, `tail`, `spare`, `flushing`, `unconfirmed`, then at most one of the others. A measurement
+//! of the disk holds its own lock while it takes one of the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -45,8 +48,11 @@ use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
 use crate::meta_file::MetaFile;
 use crate::recover::{self, Recovered, RecoveryContext};
-use crate::retention::{self, Keep, RetentionPolicy};
+use crate::reserve::Reserve;
+use crate::retention::{Keep, RetentionPolicy};
+use crate::room::Room;
 use crate::segment::Segment;
+use crate::segment_size::SegmentSize;
 use crate::starts::QueueStarts;
 use crate::threads::Threads;
 use crate::unclean_shutdown::UncleanShutdown;
@@ -118,7 +124,8 @@ pub struct Store {
     pub(crate) pending_seals: Mutex<VecDeque<(Arc<Segment>, Arc<ActiveKeys>)>>,
     /// Notified when a pending segment is sealed.
     pub(crate) sealed: Condvar,
-    /// The preallocated file for the next segment.
+    pub(crate) segment_size: SegmentSize,
+    /// The file for the next segment.
     pub(crate) spare: Mutex<Option<Arc<Segment>>>,
     /// Serializes sealing, deletion, truncation and repair.
     pub(crate) maintenance: Mutex<()>,
@@ -139,8 +146,7 @@ pub struct Store {
     /// The same for the part of the log that is not archived yet.
     pub(crate) archive_hold: AtomicU64,
     pub(crate) keep: Mutex<Keep>,
-    pub(crate) full: AtomicBool,
-    pub(crate) used_percent: AtomicU8,
+    pub(crate) room: Room,
     /// When an unexpired segment was last deleted for lack of space, in ms since the Unix epoch.
     pub(crate) removed_early_ms: Mutex<Option<i64>>,
     pub(crate) recent_ends: Mutex<RecentEnds>,
@@ -176,15 +182,23 @@ impl Store {
         let log_dir = config.dir.join("commitlog");
         let index_dir = config.dir.join("index");
         let lock = create_and_lock(&*disk, &config.dir, &log_dir, &index_dir)?;
+        let reserve = Reserve::open(&*disk, &config.dir)?;
+        let segment_size = SegmentSize::open(&*disk, &config, &log_dir)?;
 
         let dropped = DeletedTopics::load(&*disk, &config.dir)?;
         let epochs = MetaFile::<Epochs>::load(&*disk, &config.dir, epochs::FILE)?;
         let is_replicated = epochs.current().promised > 0;
         let unclean_shutdown = UncleanShutdown::load(&*disk, &config.dir, is_replicated)?;
-        let context =
-            RecoveryContext { disk: &*disk, log: &log_dir, index: &index_dir, is_replicated, progress };
-        recover::detect_truncation(&context, &config, || unclean_shutdown.mark(&*disk, &config.dir))?;
-        let found = recover::recover(&context, &config, &dropped)?;
+        let context = RecoveryContext {
+            disk: &*disk,
+            log: &log_dir,
+            index: &index_dir,
+            segment_bytes: segment_size.get(),
+            is_replicated,
+            progress,
+        };
+        recover::detect_truncation(&context, || unclean_shutdown.mark(&*disk, &config.dir))?;
+        let found = recover::recover(&context, &dropped)?;
 
         let persisted = PersistedConfirmOffset::load(&*disk, &config.dir);
         if found.end < persisted.get() {
@@ -195,8 +209,17 @@ impl Store {
         dropped.end_at(&*disk, found.end)?;
         epochs::end_at(&epochs, &*disk, &config.dir, found.end)?;
 
-        let directory =
-            LockedDirectory { log_dir, index_dir, lock, dropped, epochs, unclean_shutdown, persisted };
+        let directory = LockedDirectory {
+            log_dir,
+            index_dir,
+            lock,
+            reserve,
+            segment_size,
+            dropped,
+            epochs,
+            unclean_shutdown,
+            persisted,
+        };
         let store = Store::from_recovered(config, disk, directory, found)?;
 
         store.apply_starts(&store.tail.lock());
@@ -214,8 +237,17 @@ impl Store {
         directory: LockedDirectory,
         found: Recovered,
     ) -> io::Result<Arc<Store>> {
-        let LockedDirectory { log_dir, index_dir, lock, dropped, epochs, unclean_shutdown, persisted } =
-            directory;
+        let LockedDirectory {
+            log_dir,
+            index_dir,
+            lock,
+            reserve,
+            segment_size,
+            dropped,
+            epochs,
+            unclean_shutdown,
+            persisted,
+        } = directory;
 
         let Recovered { scanned, end, unverified, .. } = found;
         let opened = RecoverySummary { segments: found.segments.len(), scanned, end, unverified };
@@ -246,6 +278,7 @@ impl Store {
             keys: RwLock::new(keys),
             pending_seals: Mutex::new(found.unsealed.into()),
             sealed: Condvar::new(),
+            segment_size,
             spare: Mutex::new(None),
             maintenance: Mutex::new(()),
             flushing: Mutex::new(()),
@@ -262,8 +295,7 @@ impl Store {
             retention: Mutex::new(config.retention.clone()),
             hold: AtomicU64::new(u64::MAX),
             archive_hold: AtomicU64::new(u64::MAX),
-            full: AtomicBool::new(false),
-            used_percent: AtomicU8::new(0),
+            room: Room::new(reserve),
             removed_early_ms: Mutex::new(None),
             recent_ends: Mutex::default(),
             stopped: watch::Sender::new(None),
@@ -424,11 +456,6 @@ impl Store {
         self.tail.lock().last_time
     }
 
-    /// Returns the last measured disk usage.
-    pub fn used_percent(&self) -> u8 {
-        self.used_percent.load(Ordering::Relaxed)
-    }
-
     /// Returns the size of the tail cache.
     pub fn cached_bytes(&self) -> usize {
         self.cache.bytes()
@@ -461,31 +488,6 @@ impl Store {
         self.disk.sync_dir(dir).inspect_err(|e| self.fail(format!("sync directory {}: {e}", dir.display())))
     }
 
-    pub(crate) fn check_writable(
-        &self,
-        tail: &Tail,
-        frees_space: impl FnOnce() -> bool,
-    ) -> Result<(), AppendError> {
-        self.check_alive(tail)?;
-        if self.is_full() && !frees_space() { Err(self.full_error()) } else { self.check_reserve() }
-    }
-
-    /// Checks that the disk has room for a [`crate::Batch::for_freeing_space`].
-    ///
-    /// # Errors
-    /// [`AppendError::Full`]: every append is rejected.
-    pub fn check_reserve(&self) -> Result<(), AppendError> {
-        if self.is_full() && retention::rejects_all_writes(self.used_percent(), &self.retention.lock()) {
-            return Err(self.full_error());
-        }
-        Ok(())
-    }
-
-    #[cold]
-    fn full_error(&self) -> AppendError {
-        AppendError::Full(format!("{} percent used", self.used_percent()))
-    }
-
     /// Returns an error if the store is closed or has failed.
     pub(crate) fn check_alive(&self, tail: &Tail) -> Result<(), AppendError> {
         if tail.closed {
@@ -495,11 +497,6 @@ impl Store {
             Some(why) => Err(AppendError::Stopped(why.clone())),
             None => Ok(()),
         }
-    }
-
-    /// Returns whether writes are rejected because disk usage is too high.
-    pub fn is_full(&self) -> bool {
-        self.full.load(Ordering::Relaxed)
     }
 }
 
@@ -515,6 +512,8 @@ struct LockedDirectory {
     log_dir: PathBuf,
     index_dir: PathBuf,
     lock: Box<dyn Send + Sync>,
+    reserve: Reserve,
+    segment_size: SegmentSize,
     dropped: DeletedTopics,
     epochs: MetaFile<Epochs>,
     unclean_shutdown: UncleanShutdown,

@@ -1,4 +1,4 @@
-//! The store's background threads: flushing, writeback, file maintenance (sealing, preallocation and retention) and
+//! The store's background threads: flushing, writeback, file maintenance (sealing, spare segments and retention) and
 //! scrubbing. They are off the hot path, and hold only a weak reference to the store while they wait.
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use crate::store::Store;
 
 /// Interval between checks of disk usage and segment age.
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
-/// Interval for persisting the confirm offset and checking for damaged index files.
+/// Interval for persisting the confirm offset, and checking for damaged index files and for a disk without space.
 const TICK: Duration = Duration::from_millis(500);
 /// The pause between scrub passes is this multiple of a pass's duration, and at least [`RETENTION_INTERVAL`].
 const SCRUB_PAUSE_FACTOR: u32 = 4;
@@ -231,6 +231,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
         let now = Instant::now();
         if now >= tick_at {
             tick_at = now + TICK;
+            store.watch_reserve();
             store.persist_confirmed();
             if store.has_damaged_index()
                 && !store.is_damaged()
@@ -312,6 +313,9 @@ fn run_files(threads: &Threads, store: &Weak<Store>) {
 
         if work.retention || Instant::now() >= retention_at {
             retention_at = Instant::now() + RETENTION_INTERVAL;
+            if let Err(e) = store.restore_reserve() {
+                tracing::warn!("allocate the reserve for a full disk: {e}");
+            }
             store.enforce_retention(store.now_ms());
             threads.spare_requested.store(false, Ordering::Relaxed);
         }

@@ -70,20 +70,8 @@ fn end_of_data(segments: &[Arc<Segment>], from: u64) -> io::Result<u64> {
 /// followed by zeros: a lost page reads as zeros, and unflushed records may follow it.
 pub(crate) fn truncate(segment: &Segment, end: u64) -> io::Result<()> {
     segment.file.set_len(end - segment.base)?;
-    reserve(segment, segment.size)?;
+    segment.file.set_len(segment.size)?;
     segment.file.sync()
-}
-
-/// Extends a segment file to `size`. On a full disk it does not reserve the space, so that reads still work and only
-/// writes fail.
-pub(crate) fn reserve(segment: &Segment, size: u64) -> io::Result<()> {
-    match segment.file.allocate(size) {
-        Err(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {
-            warn!(base = segment.base, "space of the last segment is not reserved: {e}");
-            segment.file.set_len(size)
-        }
-        other => other,
-    }
 }
 
 /// Removes a segment after the log's end: a spare, or unflushed data that follows a gap left by a power loss.

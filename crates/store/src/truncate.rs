@@ -243,7 +243,7 @@ impl Store {
         let size = point.segment.size.max(point.to - point.segment.base + BLANK_HEAD as u64);
         torn::truncate(&Segment::resized(&point.segment, size), point.to)?;
 
-        let found = recover::recover(&context, &self.config, &self.dropped).map_err(io::Error::other)?;
+        let found = recover::recover(&context, &self.dropped).map_err(io::Error::other)?;
         if found.end != point.to {
             return Err(io::Error::other(format!("the truncated log ends at {}", found.end)));
         }
@@ -259,7 +259,7 @@ impl Store {
         self.remove_segments_after(base)
     }
 
-    fn remove_segments_after(&self, base: u64) -> io::Result<()> {
+    pub(crate) fn remove_segments_after(&self, base: u64) -> io::Result<()> {
         let bases = segment::list_bases(&*self.disk, &self.log_dir)?;
         for later in bases.into_iter().rev().take_while(|b| *b > base) {
             self.disk.remove(&segment::path(&self.log_dir, later))?;

@@ -24,15 +24,8 @@ pub(crate) struct RecentEnds(VecDeque<LogMark>);
 impl Store {
     /// Returns the disk's usage and what determines its future. Blocks on disk I/O.
     pub fn disk_usage(&self, now_ms: i64) -> io::Result<DiskUsage> {
-        // The lock keeps a new segment from being counted in only one of the two values.
-        let spare = self.spare.lock();
-        let last = spare.clone().or_else(|| self.segments.read().back().cloned());
-        let file_system = self.disk.space(&self.log_dir)?;
-        drop(spare);
-
-        let spaces = [Some(file_system), self.quota_space()?].into_iter().flatten();
-        let volume =
-            |Space { total, free }| Volume { total_bytes: total, used_bytes: total.saturating_sub(free) };
+        let Space { total, free } = self.space()?;
+        let volume = Volume { total_bytes: total, used_bytes: total.saturating_sub(free) };
 
         let sealed = self.sealed_segments(now_ms);
         let reported = sealed.chunks(sealed.len().div_ceil(MAX_SEGMENTS).max(1)).filter_map(<[_]>::last);
@@ -43,11 +36,10 @@ impl Store {
 
         Ok(DiskUsage {
             now_ms,
-            volumes: spaces.map(volume).collect(),
+            volumes: vec![volume],
             log_begin: self.begin(),
             log_end: self.written(),
-            allocated_end: last.map_or(0, |segment| segment.end()),
-            segment_bytes: self.config.segment_bytes,
+            segment_bytes: self.segment_bytes(),
             index_bytes: sealed.last().map_or(0, |segment| self.index_bytes(segment.base)),
             oldest_ms: self.first_store_time(),
             segments: reported.map(|s| LogMark { time_ms: s.last_store_time, physical: s.end }).collect(),

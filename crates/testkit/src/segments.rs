@@ -1,4 +1,4 @@
-//! A small segment size for test brokers. Each broker preallocates a segment, and with the default of 1 GiB a few
+//! A small segment size for test brokers. Each broker reserves half a segment, and with segments of 1 GiB many
 //! concurrent clusters fill the disk.
 
 /// The setting, as key and value.

@@ -1,5 +1,5 @@
 //! Forecasts when a disk reaches the thresholds of retention, if sends continue at their recent rate and other files
-//! keep their size. It follows the store: space is taken and freed in whole segments. Does no I/O.
+//! keep their size. It follows the store: space is freed in whole segments. Does no I/O.
 
 use protocol::bodies::disk_usage::{DiskUsage, LogMark, Volume};
 use serde::Serialize;
@@ -123,7 +123,7 @@ impl Model<'_> {
         self.written_per_hour() - self.with_indexes(expired_at(HOUR_MS as f64) - expired_at(0.0))
     }
 
-    /// Checks the usage after each future allocation, until it reaches `percent` or no longer grows.
+    /// Checks the usage before each future deletion, until it reaches `percent` or no longer grows.
     fn reaches(&self, volume: &Volume, percent: u8) -> Due {
         if self.rate.bytes_per_ms <= 0.0 {
             return Due::NotExpected;
@@ -132,17 +132,18 @@ impl Model<'_> {
         let segment = self.segment_bytes();
         let step = (volume.total_bytes as f64 / f64::from(STEPS_PER_VOLUME) / segment).ceil() * segment;
         let room = volume.total_bytes as f64 * f64::from(percent) / 100.0 - volume.used_bytes as f64;
+        let log_room = room / self.with_indexes(1.0);
         let kept_ms = self.kept_ms(percent);
 
         // If twice the volume can be written, all of the present log is gone, and the usage is steady.
         for added in (0..=2 * STEPS_PER_VOLUME).map(|steps| f64::from(steps) * step) {
-            // A segment is allocated when a quarter of the previous one is left.
-            let end = self.usage.allocated_end as f64 + added - segment / 4.0;
-            let ms = (end - self.usage.log_end as f64).max(0.0) / self.rate.bytes_per_ms;
+            // In the middle of a segment, a rounding error cannot change how many are deleted.
+            let ms = (added + segment / 2.0) / self.rate.bytes_per_ms;
             let deletable = self.unless_held(self.end_at(ms - kept_ms)) - self.usage.log_begin as f64;
             let freed = (deletable.max(0.0) / segment).floor() * segment;
-            if self.with_indexes(added + segment - freed) >= room {
-                return Due::Expected { in_ms: ms.round() as i64 };
+            if added + segment - freed >= log_room {
+                let in_ms = (log_room + freed) / self.rate.bytes_per_ms;
+                return Due::Expected { in_ms: in_ms.round() as i64 };
             }
         }
         Due::NotExpected
@@ -202,7 +203,6 @@ mod tests {
             now_ms: 50 * HOUR_MS,
             volumes: vec![Volume { total_bytes: 100 * GIB, used_bytes: 51 * GIB }],
             log_end: 50 * GIB,
-            allocated_end: 51 * GIB,
             segment_bytes: GIB,
             oldest_ms: Some(0),
             segments: (1..=50).map(mark).collect(),
@@ -233,14 +233,9 @@ mod tests {
 
     #[test]
     fn filling_disk_deletes_early_or_rejects_sends() {
-        check(filling(), Some(1), [hours(33.75), NotExpected], &[]);
-        check(
-            DiskUsage { early_deletion_percent: None, ..filling() },
-            Some(1),
-            [Disabled, hours(38.75)],
-            &[],
-        );
-        check(DiskUsage { index_bytes: GIB, ..filling() }, Some(2), [hours(16.75), NotExpected], &[]);
+        check(filling(), Some(1), [hours(34.0), NotExpected], &[]);
+        check(DiskUsage { early_deletion_percent: None, ..filling() }, Some(1), [Disabled, hours(39.0)], &[]);
+        check(DiskUsage { index_bytes: GIB, ..filling() }, Some(2), [hours(17.0), NotExpected], &[]);
     }
 
     #[test]
@@ -248,7 +243,7 @@ mod tests {
         let keeping = |hours| DiskUsage { retention_ms: hours * HOUR_MS, ..filling() };
         check(keeping(40), Some(0), [NotExpected; 2], &[]);
         check(keeping(82), Some(1), [NotExpected; 2], &[]);
-        check(keeping(83), Some(1), [hours(33.75), NotExpected], &[]);
+        check(keeping(83), Some(1), [hours(34.0), NotExpected], &[]);
 
         let idle = vec![LogMark { time_ms: 49 * HOUR_MS, physical: 50 * GIB }];
         check(DiskUsage { recent_ends: idle, ..keeping(40) }, Some(-1), [NotExpected; 2], &[]);
@@ -258,14 +253,14 @@ mod tests {
     fn recent_burst_sets_the_rate() {
         let mut usage = filling();
         usage.recent_ends.push(LogMark { time_ms: usage.now_ms - HOUR_MS / 20, physical: 49 * GIB });
-        check(usage, Some(20), [hours(33.75 / 20.0), NotExpected], &[]);
+        check(usage, Some(20), [hours(34.0 / 20.0), NotExpected], &[]);
     }
 
     #[test]
     fn quota_fills_before_a_file_system_that_is_fuller_now() {
         let mut usage = filling();
         usage.volumes.insert(0, Volume { total_bytes: 10_000 * GIB, used_bytes: 7_000 * GIB });
-        check(usage, Some(1), [hours(33.75), NotExpected], &[]);
+        check(usage, Some(1), [hours(34.0), NotExpected], &[]);
     }
 
     #[test]
@@ -273,10 +268,10 @@ mod tests {
         let archived = DiskUsage { archived_end: Some(10 * GIB), retention_ms: 40 * HOUR_MS, ..filling() };
         check(archived.clone(), Some(0), [NotExpected; 2], &[Note::Archived]);
         let behind = DiskUsage { is_archive_behind: true, ..archived };
-        check(behind, Some(1), [hours(43.75), hours(48.75)], &[Note::ArchiveBehind, Note::Archived]);
+        check(behind, Some(1), [hours(44.0), hours(49.0)], &[Note::ArchiveBehind, Note::Archived]);
 
         let pinned = DiskUsage { is_oldest_pinned: true, volumes: used(86), ..filling() };
-        check(pinned, Some(1), [Now, hours(3.75)], &[Note::PendingMessages]);
+        check(pinned, Some(1), [Now, hours(4.0)], &[Note::PendingMessages]);
     }
 
     #[test]

@@ -7,13 +7,11 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase", default)]
 pub struct DiskUsage {
     pub now_ms: i64,
-    /// The file system, and `storeSpaceBytes` if it is set. The thresholds apply to each.
+    /// The space that the store can use. The thresholds apply to each entry.
     pub volumes: Vec<Volume>,
 
     pub log_begin: u64,
     pub log_end: u64,
-    /// The end of the last segment file. Files are allocated at their full size, before they are needed.
-    pub allocated_end: u64,
     pub segment_bytes: u64,
     /// Size of the index and the checksums of the newest complete segment.
     pub index_bytes: u64,

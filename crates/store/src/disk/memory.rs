@@ -19,6 +19,8 @@ pub struct MemoryDisk(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     capacity: u64,
+    /// Space that files of other programs take.
+    foreign: u64,
     names: BTreeMap<PathBuf, Arc<MemoryFile>>,
     durable_names: BTreeMap<PathBuf, Arc<MemoryFile>>,
     locks: BTreeSet<PathBuf>,
@@ -30,6 +32,8 @@ struct MemoryFile(Mutex<Content>);
 struct Content {
     current: Vec<u8>,
     durable: Vec<u8>,
+    /// The space that the file takes. The rest is a hole.
+    allocated: usize,
     /// The position of a byte that cannot be read until it is written.
     unreadable: Option<usize>,
 }
@@ -43,6 +47,11 @@ impl MemoryDisk {
     /// Changes the capacity.
     pub fn set_capacity(&self, capacity: u64) {
         self.0.lock().capacity = capacity;
+    }
+
+    /// Sets how much space the files of other programs take.
+    pub fn set_foreign_bytes(&self, bytes: u64) {
+        self.0.lock().foreign = bytes;
     }
 
     /// Makes reads of a byte of a file fail until it is written again, as a bad sector does.
@@ -75,6 +84,17 @@ impl MemoryDisk {
     }
 }
 
+impl Content {
+    fn resize(&mut self, len: usize) {
+        self.allocated = self.allocated.min(len);
+        if self.current.is_empty() {
+            // Unlike `resize`, this touches no page.
+            self.current = vec![0; len];
+        }
+        self.current.resize(len, 0);
+    }
+}
+
 impl MemoryFile {
     fn lose_power(&self, seed: &mut u64) {
         let mut content = self.0.lock();
@@ -90,6 +110,7 @@ impl MemoryFile {
             }
         }
 
+        content.allocated = content.allocated.min(surviving.len());
         content.current.clone_from(&surviving);
         content.durable = surviving;
     }
@@ -102,7 +123,7 @@ fn random(seed: &mut u64) -> bool {
 
 impl State {
     fn used(&self) -> u64 {
-        self.names.values().map(|f| f.0.lock().current.len() as u64).sum()
+        self.foreign + self.names.values().map(|f| f.0.lock().allocated as u64).sum::<u64>()
     }
 }
 
@@ -124,7 +145,7 @@ impl Disk for MemoryDisk {
         };
 
         if create == Create::Fresh {
-            file.0.lock().current.clear();
+            file.0.lock().resize(0);
         }
         Ok(Arc::new(Handle { disk: self.clone(), file }))
     }
@@ -188,14 +209,15 @@ struct Handle {
 impl Handle {
     fn extend(&self, len: usize) -> io::Result<()> {
         let state = self.disk.0.lock();
-        let missing = len.saturating_sub(self.file.0.lock().current.len()) as u64;
+        let missing = len.saturating_sub(self.file.0.lock().allocated) as u64;
         if missing > 0 && state.used() + missing > state.capacity {
             return Err(io::ErrorKind::StorageFull.into());
         }
 
         let mut content = self.file.0.lock();
+        content.allocated = content.allocated.max(len);
         if content.current.len() < len {
-            content.current.resize(len, 0);
+            content.resize(len);
         }
         Ok(())
     }
@@ -238,8 +260,8 @@ impl File for Handle {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.0.lock().current.truncate(len as usize);
-        self.extend(len as usize)
+        self.file.0.lock().resize(len as usize);
+        Ok(())
     }
 
     fn len(&self) -> io::Result<u64> {

@@ -1,5 +1,5 @@
 //! [`Disk`] implementation on the operating system's file system. Without `fallocate`, as on some network file systems,
-//! space is not reserved and a full disk is detected only when a write fails.
+//! [`File::allocate`] reserves no space.
 
 use std::fs;
 use std::io;

@@ -13,6 +13,7 @@ use crate::index::checksum::RecordChecksum;
 use crate::index::queue::Queue;
 use crate::index::record::{Indexed, index_record};
 use crate::item::{Item, parse_item};
+use crate::limits::Purpose;
 use crate::store::Store;
 use crate::time::next_store_time;
 
@@ -82,13 +83,12 @@ impl Store {
         bytes: &[u8],
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<u64, AppendLogError> {
-        // If scheduled messages pin the oldest segment, only later records from the master can release it. Those may
-        // therefore use the reserved space of a nearly full disk.
-        self.check_writable(tail, || self.is_oldest_pinned())?;
+        self.check_alive(tail)?;
+        self.check_room_at(tail.write, bytes.len(), Purpose::Replication)?;
         if at != tail.write {
             return Err(AppendLogError::Misplaced { at, end: tail.write });
         }
-        let runs = split_by_segment(at, bytes, tail.segment.end(), self.config.segment_bytes)?;
+        let runs = split_by_segment(at, bytes, tail.segment.end(), self.segment_bytes())?;
 
         let _guard = AbortOnPanic;
         for run in runs {

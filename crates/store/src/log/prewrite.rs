@@ -3,7 +3,7 @@
 //!
 //! - **Padding.** The page cache allocates folios as large as the write that needs them, and most of its cost is per
 //!   folio. A write that needs new pages is therefore padded to a whole folio, which the next appends reuse.
-//! - **Strides**, while producers wait for many small flushes. The first flush of a preallocated block also writes file
+//! - **Strides**, while producers wait for many small flushes. The first flush of a block also writes file
 //!   system metadata. Filling a whole stride lets one flush do that for all of its blocks.
 //!
 //! `docs/internals/decisions/0035-zeros-ahead-no-recycled-segments.md` explains why old segments are not reused instead.
@@ -69,6 +69,9 @@ impl Store {
         };
         if let Err(e) = written {
             tail.dirty_end = tail.dirty_end.max(tail.write + records.len() as u64);
+            // If the disk is full, the next records may still fit without padding.
+            tail.prewritten.folio = 0;
+            self.threads.request_retention();
             return Err(write_error(tail.write, e));
         }
 
@@ -85,6 +88,12 @@ impl Store {
         let stride = self.config.prewrite_bytes;
         let segment = &tail.segment;
         if stride == 0 || before / stride == end / stride {
+            return;
+        }
+
+        if self.is_full() {
+            // Zeros would take the space that acknowledgements need.
+            tail.prewritten.folio = 0;
             return;
         }
 

@@ -13,6 +13,7 @@ use super::prewrite::Prewritten;
 use crate::index::checksum::{PartialChecksum, RecordChecksum};
 use crate::index::keys::{ActiveKeys, KeyEntry};
 use crate::index::queue::{Entry, Queue};
+use crate::limits::Purpose;
 use crate::segment::Segment;
 use crate::store::Store;
 use crate::time::next_store_time;
@@ -28,8 +29,7 @@ pub struct RoleGeneration(u64);
 #[derive(Default)]
 pub struct Batch {
     role_generation: RoleGeneration,
-    /// See [`Batch::for_freeing_space`].
-    frees_space: bool,
+    purpose: Purpose,
     bytes: Vec<u8>,
     items: Vec<BatchItem>,
     /// Key hashes of all records. The append fills in their positions.
@@ -59,10 +59,14 @@ pub struct Stored {
 }
 
 impl Batch {
-    /// Creates an empty batch for records that release older ones, so that segments can be deleted. Such a batch may
-    /// use a reserve of space when the disk is too full for other writes.
-    pub fn for_freeing_space() -> Batch {
-        Batch { frees_space: true, ..Batch::default() }
+    /// Creates an empty batch. The default one is for [`Purpose::Send`].
+    pub fn new(purpose: Purpose) -> Batch {
+        Batch { purpose, ..Batch::default() }
+    }
+
+    /// Returns why its records are written.
+    pub fn purpose(&self) -> Purpose {
+        self.purpose
     }
 
     /// Sets the role generation in which the records are prepared. Defaults to a store's first generation.
@@ -236,7 +240,8 @@ impl Store {
         crate::threads::injection_point("store-append");
 
         // Check under the lock: records appended after `close` has taken it would never be flushed.
-        self.check_writable(tail, || batch.frees_space)?;
+        self.check_alive(tail)?;
+        self.check_room_at(tail.write, batch.bytes.len(), batch.purpose)?;
         if batch.role_generation != self.role_generation() {
             return Err(AppendError::RoleChanged);
         }
@@ -312,7 +317,7 @@ impl Store {
         Ok(())
     }
 
-    /// Advances the tail to `end`, and requests writeback or a spare segment when due.
+    /// Advances the tail to `end`, and requests writeback, a spare segment or a measurement of the disk when due.
     #[inline]
     pub(super) fn advance_tail(&self, tail: &mut Tail, end: u64) {
         tail.write = end;
@@ -323,6 +328,7 @@ impl Store {
         if end - tail.segment.base > tail.segment.size / 4 * 3 {
             self.threads.request_spare();
         }
+        self.measure_if_due(end);
     }
 }
 
@@ -383,17 +389,30 @@ impl Tail {
 
     /// Zeroes the bytes that a failed write may have left after the log's end, so that a scan cannot mistake them for
     /// records.
+    #[inline]
     pub(crate) fn erase_dirty(&mut self) -> Result<(), AppendError> {
-        let mut at = self.write;
-        while at < self.dirty_end {
-            let n = (self.dirty_end - at).min(ZEROS.len() as u64);
-            let written = self.segment.file.write_at(&ZEROS[..n as usize], at - self.segment.base);
-            written.map_err(|e| write_error(at, e))?;
-            self.is_erase_unsynced = true;
-            at += n;
+        for at in (self.write..self.dirty_end).step_by(ZEROS.len()) {
+            self.erase(at..self.dirty_end.min(at + ZEROS.len() as u64)).map_err(|e| write_error(at, e))?;
         }
         self.dirty_end = 0;
         Ok(())
+    }
+
+    /// Writes no zeros after the last byte that needs one. After a write that ran out of space, those would fail too.
+    #[cold]
+    fn erase(&mut self, range: Range<u64>) -> io::Result<()> {
+        let at = range.start - self.segment.base;
+        let mut found = vec![0; (range.end - range.start) as usize];
+        let len = match self.segment.file.read_at(&mut found, at) {
+            Ok(_) => found.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1),
+            Err(_) => found.len(),
+        };
+        if len == 0 {
+            return Ok(());
+        }
+
+        self.is_erase_unsynced = true;
+        self.segment.file.write_at(&ZEROS[..len], at)
     }
 }
 

@@ -6,6 +6,7 @@ mod confirmed;
 mod crashes;
 mod damage;
 mod follow;
+mod full_disk;
 mod garbage;
 mod harness;
 mod meta_files;

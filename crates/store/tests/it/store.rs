@@ -9,7 +9,6 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk};
 use store::index::keys;
-use store::retention::RetentionPolicy;
 use store::{AppendError, Batch, Entry, OpenError, Store, StoreConfig};
 use testkit::campaign::Seeds;
 
@@ -287,27 +286,9 @@ fn full_disk_rejects_writes_serves_reads_and_recovers() {
     assert!(matches!(error, AppendError::Full(_)), "{error}");
     assert_eq!(bodies(&store, "T", 0), numbered(0..n));
     disk.set_capacity(1 << 24);
+    store.enforce_retention(0);
     fill(&store, n..n + 50);
     assert_eq!(bodies(&store, "T", 0), numbered(0..n + 50));
-}
-
-#[test]
-fn space_freeing_batches_may_use_the_reserve() {
-    let disk = MemoryDisk::new(20 * SEGMENT);
-    let store = open(&disk);
-    let freeing = || {
-        let mut batch = Batch::for_freeing_space();
-        let queue = store.queue_or_create("T", 0).unwrap();
-        batch.push(queue, &NewRecord::of("T", 0, b"x"), 0, std::iter::empty());
-        store.append(&mut batch, 1)
-    };
-    store.set_retention(RetentionPolicy { reject_percent: 0, ..RetentionPolicy::default() });
-    store.enforce_retention(0);
-    assert!(matches!(append(&store, "T", 0, b"x", 1), Err(AppendError::Full(_))));
-    freeing().unwrap();
-    disk.set_capacity(SEGMENT);
-    store.enforce_retention(0);
-    assert!(matches!(freeing(), Err(AppendError::Full(_))), "{} percent", store.used_percent());
 }
 
 #[test]

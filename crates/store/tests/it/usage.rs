@@ -68,7 +68,7 @@ fn large_topic_among_ten_thousand_is_estimated_although_its_messages_grow() {
 }
 
 #[test]
-fn usage_has_both_volumes_and_the_times_of_the_log() {
+fn usage_has_the_quota_and_the_times_of_the_log() {
     let store = open(&MemoryDisk::new(256 << 20), 4096);
     store.enforce_retention(5);
     for time in [10, 20, 30] {
@@ -78,9 +78,9 @@ fn usage_has_both_volumes_and_the_times_of_the_log() {
 
     let usage = store.disk_usage(50).unwrap();
     let mark = |time_ms, physical| LogMark { time_ms, physical };
-    assert_eq!(Vec::from_iter(usage.volumes.iter().map(|volume| volume.total_bytes)), [256 << 20, 128 << 20]);
+    assert_eq!(Vec::from_iter(usage.volumes.iter().map(|volume| volume.total_bytes)), [128 << 20]);
     assert_eq!(usage.segments, [mark(10, 4096), mark(20, 8192)]);
     assert_eq!(usage.recent_ends, [mark(5, 0), mark(30, store.written())]);
-    assert_eq!((usage.oldest_ms, usage.allocated_end, usage.archived_end), (Some(10), 3 * 4096, None));
+    assert_eq!((usage.oldest_ms, usage.archived_end), (Some(10), None));
     assert!(usage.index_bytes > 0);
 }

@@ -1,0 +1,191 @@
+//! Measures the disk, and rejects the writes for which it has no room; see [`crate::limits`]. A measurement becomes
+//! offsets in the log, so an append only compares two numbers, and no burst can pass a limit unnoticed.
+
+use std::io;
+use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU8, AtomicU64};
+
+use parking_lot::Mutex;
+use tracing::warn;
+
+use crate::disk::{self, Create, Space};
+use crate::limits::{self, Purpose};
+use crate::log::tail::AppendError;
+use crate::reserve::Reserve;
+use crate::store::Store;
+use crate::{checksums, set_aside};
+
+/// The result of the last measurement.
+pub(crate) struct Room {
+    /// See [`limits::Limits`].
+    ends: [AtomicU64; 4],
+    measure_at: AtomicU64,
+    used_percent: AtomicU8,
+    /// Its lock also serializes measurements.
+    reserve: Mutex<Reserve>,
+    /// See [`Store::explain_fullness`].
+    explanation: Mutex<String>,
+}
+
+impl Room {
+    /// Creates a state that rejects nothing until the first measurement.
+    pub fn new(reserve: Reserve) -> Room {
+        Room {
+            ends: [u64::MAX; 4].map(AtomicU64::new),
+            measure_at: AtomicU64::new(u64::MAX),
+            used_percent: AtomicU8::new(0),
+            reserve: Mutex::new(reserve),
+            explanation: Mutex::default(),
+        }
+    }
+
+    #[inline]
+    fn end(&self, purpose: Purpose) -> u64 {
+        self.ends[purpose as usize].load(Relaxed)
+    }
+}
+
+impl Store {
+    /// Returns whether sends are rejected because disk usage is too high.
+    pub fn is_full(&self) -> bool {
+        self.written() >= self.room.end(Purpose::Send)
+    }
+
+    /// Returns the last measured disk usage.
+    pub fn used_percent(&self) -> u8 {
+        self.room.used_percent.load(Relaxed)
+    }
+
+    /// Checks that the disk has room for a small write.
+    ///
+    /// # Errors
+    /// [`AppendError::Full`].
+    pub fn check_room(&self, purpose: Purpose) -> Result<(), AppendError> {
+        self.check_room_at(self.written(), 0, purpose)
+    }
+
+    /// Checks that `bytes` may be written at the physical offset `at`.
+    #[inline]
+    pub(crate) fn check_room_at(&self, at: u64, bytes: usize, purpose: Purpose) -> Result<(), AppendError> {
+        // The last send may cross its limit, so that small and large sends stop together.
+        let end = if purpose == Purpose::Send { at } else { at + bytes as u64 };
+        if end < self.room.end(purpose) { Ok(()) } else { Err(self.full_error()) }
+    }
+
+    #[cold]
+    fn full_error(&self) -> AppendError {
+        // The log can reach a limit before the next measurement.
+        let percent = self.used_percent().max(self.retention.lock().reject_percent);
+        let usage = format!("{percent} percent used");
+        match self.room.explanation.lock().as_str() {
+            "" => AppendError::Full(usage),
+            explanation => AppendError::Full(format!("{usage}; {explanation}")),
+        }
+    }
+
+    /// Sets what [`AppendError::Full`] says about the cause and the remedy. It may be empty.
+    pub fn explain_fullness(&self, explanation: String) {
+        *self.room.explanation.lock() = explanation;
+    }
+
+    /// Returns whether disk usage would stay below all retention thresholds after adding `bytes`. Blocks on disk I/O
+    /// unless `bytes` is 0.
+    pub fn has_room(&self, bytes: u64) -> bool {
+        let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
+        let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
+        let policy = self.retention.lock();
+        used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
+    }
+
+    /// Returns the space that the thresholds of retention apply to. Blocks on disk I/O.
+    pub fn space(&self) -> io::Result<Space> {
+        self.space_with(&self.room.reserve.lock())
+    }
+
+    /// Requests a retention pass once the log's `end` has used up half of the measured room.
+    #[inline]
+    pub(crate) fn measure_if_due(&self, end: u64) {
+        if end >= self.room.measure_at.load(Relaxed) {
+            self.room.measure_at.store(u64::MAX, Relaxed);
+            self.threads.request_retention();
+        }
+    }
+
+    /// Measures disk usage and updates the limits. Returns `None` if the usage cannot be read.
+    pub(crate) fn refresh_usage(&self) -> Option<u8> {
+        self.measure().inspect_err(|e| warn!("cannot measure disk usage: {e}")).ok()
+    }
+
+    /// Releases the reserve if another program has filled the disk. Costs one system call otherwise.
+    pub(crate) fn watch_reserve(&self) {
+        let free = self.disk.space(&self.log_dir).map_or(u64::MAX, |space| space.free);
+        let is_needed = self.room.reserve.lock().is_needed(free);
+        if is_needed {
+            self.refresh_usage();
+        }
+    }
+
+    /// Allocates the reserve if it is missing or the disk has grown, unless that would stop sends.
+    pub(crate) fn restore_reserve(&self) -> io::Result<()> {
+        let mut reserve = self.room.reserve.lock();
+        let space = self.space_with(&reserve)?;
+        let wanted = limits::decide_reserve(space, self.segment_bytes());
+        let missing = wanted.saturating_sub(reserve.bytes());
+
+        // The size of a shared disk changes all the time.
+        let is_worthwhile = missing > wanted / 8;
+        let room = limits::room_below(space, self.retention.lock().reject_percent);
+        let can_spare = missing < room && 2 * wanted < space.free;
+        if is_worthwhile && can_spare {
+            reserve.grow(&*self.disk, wanted)?;
+        }
+        Ok(())
+    }
+
+    fn measure(&self) -> io::Result<u8> {
+        let mut reserve = self.room.reserve.lock();
+        // Read first, so that a concurrent append counts twice rather than not at all.
+        let end = self.written();
+        let mut space = self.space_with(&reserve)?;
+        if reserve.is_needed(space.free) {
+            reserve.release(&*self.disk)?;
+            space = self.space_with(&reserve)?;
+        }
+
+        let reject_percent = self.retention.lock().reject_percent;
+        let reserve_bytes = limits::decide_reserve(space, self.segment_bytes());
+        let limits = limits::decide_limits(space, reject_percent, reserve_bytes, end);
+        let used = space.used_percent();
+
+        let refused = limits.ends[Purpose::Send as usize] == 0;
+        if refused != (self.room.end(Purpose::Send) == 0) {
+            warn!(used_percent = used, refused, "disk usage crossed the limit for sends");
+        }
+
+        self.room.used_percent.store(used, Relaxed);
+        self.room.ends.iter().zip(limits.ends).for_each(|(stored, end)| stored.store(end, Relaxed));
+        self.room.measure_at.store(limits.measure_at, Relaxed);
+        Ok(used)
+    }
+
+    fn space_with(&self, reserve: &Reserve) -> io::Result<Space> {
+        // Segments are sparse files, so their lengths say nothing.
+        let mut own_bytes = self.written().saturating_sub(self.begin()) + reserve.bytes();
+        let checksums = checksums::dir(&self.log_dir);
+        let set_aside = set_aside::dir(&self.log_dir);
+        for dir in [&self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
+            for name in disk::list_if_exists(&*self.disk, dir)? {
+                own_bytes += self.file_bytes(&dir.join(name));
+            }
+        }
+
+        let file_system = self.disk.space(&self.log_dir)?;
+        Ok(limits::decide_space(file_system, self.config.space_bytes, own_bytes))
+    }
+
+    /// Returns the size of a file. One that was removed meanwhile counts as empty.
+    pub(crate) fn file_bytes(&self, path: &Path) -> u64 {
+        self.disk.open(path, Create::No).and_then(|file| file.len()).unwrap_or(0)
+    }
+}
