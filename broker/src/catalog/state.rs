@@ -122,7 +122,7 @@ impl Catalog {
     }
 
     /// Logs all offsets committed so far for slaves. Call it before responding to a request that waits for their
-    /// replication. If the disk is full, they are logged later.
+    /// replication. After a failure, they are logged later.
     pub fn replicate_offsets(&self) {
         if self.metadata.is_enabled()
             && let Err(e) = blocking(|| self.metadata.log_offsets(self, &self.offsets))

@@ -4,7 +4,7 @@ use std::io;
 
 use parking_lot::Mutex;
 use protocol::names::MQTT_JOURNAL_TOPIC;
-use settings::features::{ARCHIVE, Feature, KEEP_UNEXPIRED, MQTT_STATE, QUOTAS};
+use settings::features::{ARCHIVE, Feature, KEEP_UNEXPIRED, MQTT_STATE, QUOTAS, SMALL_SEGMENTS};
 
 use crate::base::settings::config::Config;
 use crate::base::settings::live_values::LiveSettings;
@@ -50,6 +50,7 @@ pub fn used(replica: &Replica, settings: &LiveSettings, users: &Users) -> Vec<Fe
         (KEEP_UNEXPIRED, !settings.deletes_unexpired),
         (MQTT_STATE, journal.is_some_and(|queue| queue.next() > 0)),
         (QUOTAS, users.has_quotas()),
+        (SMALL_SEGMENTS, replica.store.has_recorded_segment_size()),
     ];
     all.into_iter().filter(|(_, is_used)| *is_used).map(|(feature, _)| feature).collect()
 }

@@ -39,6 +39,7 @@ use crate::base::error::ResponseError;
 use crate::catalog::state::Catalog;
 use directory::Directory;
 use group::Groups;
+pub(crate) use lag::first_unread;
 
 /// The name of a lite topic, or the id of a client.
 type Name = Arc<str>;

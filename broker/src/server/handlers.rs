@@ -11,7 +11,7 @@ pub mod queue_offset;
 pub mod recall_message;
 pub mod resend;
 pub mod resolved_transactions;
-mod retry_topics;
+pub mod retry_topics;
 pub mod send_back;
 mod send_checks;
 pub mod send_lite;

@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use daemon::files::{Mode, replace};
-use rustix::fs::{FlockOperation, flock, statvfs};
+use rustix::fs::{FlockOperation, flock};
 
 use crate::placement::Placement;
 use crate::settings::Settings;
@@ -44,11 +44,6 @@ impl DataDir {
             return None;
         }
         fs::remove_dir_all(&self.path).err().map(|_| self.path.clone())
-    }
-
-    /// Returns the bytes available to this user on the directory's file system.
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        statvfs(&self.path).ok().map(|space| space.f_bavail.saturating_mul(space.f_frsize))
     }
 }
 

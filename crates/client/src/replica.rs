@@ -68,6 +68,8 @@ pub struct GantryMaster {
     pub tables_damaged: bool,
     /// The claim on the archive under which it serves.
     pub claim: Option<String>,
+    /// The size of its segments, if it states one.
+    pub segment_bytes: Option<u64>,
 }
 
 /// The offset range of a master's commit log.
@@ -102,8 +104,17 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
     let gantry = match identity {
         None => None,
         Some((cluster, broker_name)) => {
-            let JoinReply { dropped, elected, tables_damaged, claim } = decode(&call, response.body).await?;
-            Some(GantryMaster { cluster, broker_name, dropped, elected, tables_damaged, claim })
+            let JoinReply { dropped, elected, tables_damaged, claim, segment_bytes } =
+                decode(&call, response.body).await?;
+            Some(GantryMaster {
+                cluster,
+                broker_name,
+                dropped,
+                elected,
+                tables_damaged,
+                claim,
+                segment_bytes,
+            })
         }
     };
     Ok(Master { ha_address, address, gantry })

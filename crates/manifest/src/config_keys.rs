@@ -45,11 +45,14 @@ pub(crate) fn identity_keys() -> impl Iterator<Item = &'static str> {
     BROKER_KEYS.iter().filter(is_rejected).map(|key| key.name)
 }
 
+/// Without `mappedFileSizeCommitLog`, a broker chooses this size on a small volume, and a larger one only where it fits.
+const SMALLEST_CHOSEN_SEGMENT: u64 = 16 << 20;
+
 /// Constraints between two broker keys, each given with its default: `key` must be at least `other` plus `margin`, or the
 /// broker does not start.
 const CONSTRAINTS: [KeyConstraint; 2] = [
     KeyConstraint {
-        key: (mappedFileSizeCommitLog.name, mappedFileSizeCommitLog.default),
+        key: (mappedFileSizeCommitLog.name, SMALLEST_CHOSEN_SEGMENT),
         other: (maxMessageSize.name, maxMessageSize.default),
         margin: (64 << 10) + 8,
         why: "plus 64KiB and 8 bytes: each message with its properties must fit into a file",
@@ -62,7 +65,7 @@ const CONSTRAINTS: [KeyConstraint; 2] = [
     },
 ];
 
-/// Returns the commit log segment size that a broker `config` map results in.
+/// Returns the smallest commit log segment size that a broker `config` map can result in.
 pub(crate) fn segment_size(config: &BTreeMap<String, String>) -> ByteSize {
     let (name, default_value) = CONSTRAINTS[0].key;
     ByteSize(config.get(name).and_then(|text| parse_bytes(text)).unwrap_or(default_value))

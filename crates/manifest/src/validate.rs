@@ -34,8 +34,8 @@ const MAX_NAME_LEN: usize = 36;
 const MAX_CLUSTER_NAME_LEN: usize = 64;
 const MAX_MAP_ENTRIES: usize = 64;
 const MAX_FLUSH_INTERVAL: Duration = Duration::from_secs(60);
-/// The number of segments that an `EmptyDir` must fit: the active one, the preallocated one, one with messages to read,
-/// and one as headroom for indexes and for the delay until the oldest is deleted.
+/// The number of segments that an `EmptyDir` must fit: the active one, one with messages to read,
+/// and two as headroom for indexes and for the delay until the oldest is deleted.
 const MIN_EMPTY_DIR_SEGMENTS: u64 = 4;
 /// A quarter of a master's replication batch.
 const MIN_CATCH_UP_RATE: ByteSize = ByteSize(64 << 10);
@@ -372,7 +372,7 @@ fn check_storage(storage: &Storage, problems: &mut Problems) {
 }
 
 /// Checks that an `EmptyDir` is large enough. Kubernetes evicts a pod that exceeds the size limit, which loses all its
-/// messages. Segments are allocated at full size and one in advance, and only a complete segment can be deleted.
+/// messages. Only a complete segment can be deleted.
 fn check_empty_dir_size(brokers: &Brokers, problems: &mut Problems) {
     let size = brokers.storage.size.as_deref().and_then(parse_quantity);
     let Some(size) = size.filter(|_| brokers.storage.kind == StorageType::EmptyDir) else { return };

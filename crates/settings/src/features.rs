@@ -41,9 +41,16 @@ pub const KEEP_UNEXPIRED: Feature = Feature {
     harm: "delete unread messages on a full disk",
     remedy: "set spec.brokers.storage.whenFull to DeleteOldest, and remove cleanFileForciblyEnable from spec.brokers.config",
 };
+/// The store has chosen segments of less than 1 GiB.
+pub const SMALL_SEGMENTS: Feature = Feature {
+    name: "small-segments",
+    since: "1.0.0",
+    harm: "change the size of the commit log's files, which stops replication",
+    remedy: "",
+};
 
 /// All features of this release.
-pub const ALL: [Feature; 4] = [ARCHIVE, KEEP_UNEXPIRED, MQTT_STATE, QUOTAS];
+pub const ALL: [Feature; 5] = [ARCHIVE, KEEP_UNEXPIRED, MQTT_STATE, QUOTAS, SMALL_SEGMENTS];
 
 /// Returns the feature with this name, if this release has it.
 pub fn find(name: &str) -> Option<Feature> {

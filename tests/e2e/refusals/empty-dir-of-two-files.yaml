@@ -1,7 +1,7 @@
-# operator InvalidSpec: spec.brokers.storage.size: must be at least 4Gi
+# operator InvalidSpec: spec.brokers.storage.size: must be at least 64Mi
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: empty-dir-of-two-files }
 spec:
   brokers:
-    storage: { type: EmptyDir, size: 2Gi }
+    storage: { type: EmptyDir, size: 32Mi }

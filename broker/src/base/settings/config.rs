@@ -205,7 +205,7 @@ impl Config {
         if config.ha.housekeeping <= config.ha.heartbeat {
             read.reject("haHousekeepingInterval", "more than haSendHeartbeatInterval");
         }
-        if config.max_record_bytes() as u64 + 8 > config.segment_bytes {
+        if (1..config.max_record_bytes() as u64 + 8).contains(&config.segment_bytes) {
             read.reject("mappedFileSizeCommitLog", "maxMessageSize plus 64 KiB and 8 bytes at least");
         }
 

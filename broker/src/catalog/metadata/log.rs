@@ -8,14 +8,14 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use protocol::names::METADATA_TOPIC;
-use store::{AppendError, Batch, RoleGeneration, Store};
+use store::{AppendError, Purpose, RoleGeneration, Store};
 
 use super::{Change, encode};
 use crate::catalog::tables::offsets::Offsets;
 use crate::catalog::tables::subscriptions::Subscriptions;
 use crate::log::replica::Replica;
 use crate::log::writes::acks::AckCondition;
-use crate::log::writes::append::{Appended, append_without_lease};
+use crate::log::writes::append::{Appended, append_without_lease, internal_batch};
 use crate::log::writes::progress;
 
 /// Serializes table changes and logs them for slaves.
@@ -87,7 +87,7 @@ impl MetadataLog {
     ///
     /// # Errors
     /// `mutate` or the append failed. The changes may then be applied locally, and reach slaves later. `mutate` is not
-    /// run while the log is known to reject appends.
+    /// run while earlier changes cannot be logged.
     pub fn change<T>(
         &self,
         replica: &Replica,
@@ -127,41 +127,29 @@ impl MetadataLog {
     }
 
     /// Logs the offsets that changed since the last call. After a failure, the next call retries them.
+    ///
+    /// # Errors
+    /// The append failed, or this broker is no longer the master.
     pub fn log_offsets(&self, replica: &Replica, offsets: &Offsets) -> io::Result<()> {
         let mut unlogged = self.unlogged.lock();
+        if self.ended.load(Ordering::SeqCst) {
+            return Err(io::Error::other("this broker is no longer the master"));
+        }
         if !self.is_enabled() {
             return Ok(());
         }
 
         self.append_unlogged(replica, &mut unlogged)?;
+        // The gaps of a read history come before the offsets that pass them.
         self.log_subscriptions(replica, &offsets.subscriptions)?;
-        self.log_changed_offsets(replica, offsets, Batch::default())
+        self.log_changed_offsets(replica, offsets)
     }
 
-    /// Logs the offsets that changed, for a response that waits for them. Unlike [`MetadataLog::log_offsets`], it works
-    /// while the disk is too full for sends, and fails if this broker is no longer the master.
-    pub fn log_acknowledged(&self, replica: &Replica, offsets: &Offsets) -> io::Result<()> {
-        let unlogged = self.unlogged.lock();
-        if self.ended.load(Ordering::SeqCst) {
-            return Err(io::Error::other("this broker is no longer the master"));
-        }
-        if !unlogged.is_empty() {
-            return Err(io::Error::other("an earlier change of the tables is not replicated yet"));
-        }
-        if !self.is_enabled() {
-            return Ok(());
-        }
-
-        // The gaps of a read history come before the offsets that pass them, but must not fail an acknowledgement.
-        let _ = self.log_subscriptions(replica, &offsets.subscriptions);
-        self.log_changed_offsets(replica, offsets, Batch::for_freeing_space())
-    }
-
-    fn log_changed_offsets(&self, replica: &Replica, offsets: &Offsets, batch: Batch) -> io::Result<()> {
+    fn log_changed_offsets(&self, replica: &Replica, offsets: &Offsets) -> io::Result<()> {
         let changed = offsets.take_changed();
         let changes =
             changed.iter().map(|(key, queues)| Change::Offsets { key: key.clone(), queues: queues.clone() });
-        self.append(replica, batch, changes.collect())
+        self.append(replica, changes.collect())
             .inspect_err(|_| offsets.restore_changed(changed.into_iter().map(|(key, _)| key)))
     }
 
@@ -170,30 +158,24 @@ impl MetadataLog {
         let changes = changed
             .iter()
             .map(|(key, value)| Change::Subscription { key: key.clone(), value: value.clone() });
-        self.append(replica, Batch::default(), changes.collect())
+        self.append(replica, changes.collect())
             .inspect_err(|_| subscriptions.restore_changed(changed.into_iter().map(|(key, _)| key)))
     }
 
-    /// Appends the changes that are not logged yet. Fails on a full disk even if there are none.
+    /// Appends the changes that are not logged yet.
     fn append_unlogged(&self, replica: &Replica, unlogged: &mut Vec<Change>) -> io::Result<()> {
-        if replica.store.is_full() {
-            return Err(io::Error::new(
-                io::ErrorKind::StorageFull,
-                "disk full: changes cannot be replicated to slaves",
-            ));
-        }
         if unlogged.is_empty() {
             return Ok(());
         }
 
-        self.append(replica, Batch::default(), unlogged.clone())?;
+        self.append(replica, unlogged.clone())?;
         unlogged.clear();
         Ok(())
     }
 
-    fn append(&self, replica: &Replica, mut batch: Batch, changes: Vec<Change>) -> io::Result<()> {
+    fn append(&self, replica: &Replica, changes: Vec<Change>) -> io::Result<()> {
         // The role generation cannot end while the lock is held.
-        batch.set_role_generation(replica.store.role_generation());
+        let mut batch = internal_batch(replica.store.role_generation(), Purpose::Bookkeeping);
         for body in encode(changes)? {
             let queue = replica.system_queue(METADATA_TOPIC, 0);
             let record = replica.internal_record(METADATA_TOPIC, 0, &body);

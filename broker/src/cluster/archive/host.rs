@@ -22,7 +22,7 @@ impl Host for ArchiveContext {
         let identity = Identity {
             owner: archive.owner.clone(),
             cluster: self.config.cluster.clone(),
-            segment_bytes: self.config.segment_bytes,
+            segment_bytes: self.store.segment_bytes(),
             site: archive.site.clone(),
             primary: archive.primary.clone(),
             displace: displace.to_owned(),
@@ -117,6 +117,10 @@ impl Host for ArchiveContext {
     fn last_epoch(&self) -> u64 {
         let end = self.store.written();
         self.store.epochs().epochs.iter().rfind(|epoch| epoch.begin < end).map_or(0, |last| last.epoch)
+    }
+
+    fn adopt_segment_bytes(&self, bytes: u64) -> io::Result<()> {
+        blocking(|| self.store.adopt_segment_bytes(bytes))
     }
 
     fn adopt_epochs(&self, term: &Term) -> io::Result<()> {

@@ -20,7 +20,7 @@ pub fn log_start(context: &ArchiveContext) -> u64 {
         warn!("a new replica will copy the whole log, because what it needs is unknown: {e}");
         begin
     });
-    first.max(begin) - first.saturating_sub(begin) % context.config.segment_bytes
+    first.max(begin) - first.saturating_sub(begin) % context.store.segment_bytes()
 }
 
 fn first_needed(context: &ArchiveContext) -> io::Result<u64> {

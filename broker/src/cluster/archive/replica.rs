@@ -26,7 +26,7 @@ impl Log for ArchiveContext {
     }
 
     fn segment_bytes(&self) -> u64 {
-        self.config.segment_bytes
+        self.store.segment_bytes()
     }
 
     fn read(&self, range: Range<u64>, out: &mut Vec<u8>) -> io::Result<()> {

@@ -9,7 +9,7 @@ use std::time::Instant;
 use protocol::message::NewRecord;
 use protocol::properties;
 use store::index::keys;
-use store::{AppendError, Batch, Queue, RoleGeneration};
+use store::{AppendError, Batch, Purpose, Queue, RoleGeneration};
 
 use crate::log::replica::Replica;
 use crate::log::writes::acks::AckCondition;
@@ -34,9 +34,9 @@ pub fn push(batch: &mut Batch, queue: Arc<Queue>, record: &NewRecord<'_>) -> usi
     batch.push(queue, record, properties::tags_code(reserved.tags), hashes)
 }
 
-/// Creates a batch that is accepted even when the disk is too full for sends, but only in this role generation.
-pub fn internal_batch(generation: RoleGeneration) -> Batch {
-    let mut batch = Batch::for_freeing_space();
+/// Creates a batch that is accepted only in this role generation. `purpose` decides how full the disk may be.
+pub fn internal_batch(generation: RoleGeneration, purpose: Purpose) -> Batch {
+    let mut batch = Batch::new(purpose);
     batch.set_role_generation(generation);
     batch
 }
@@ -51,7 +51,7 @@ pub fn append_internal(
     generation: RoleGeneration,
     fill: impl FnOnce(&mut Batch) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut batch = internal_batch(generation);
+    let mut batch = internal_batch(generation, Purpose::Bookkeeping);
     fill(&mut batch)?;
     append(replica, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }

@@ -18,7 +18,7 @@ use protocol::names::{MAX_RETRY_TOPIC, retry_topic};
 use protocol::pop::Source;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use remoting::ticks;
-use store::{Batch, Queue, RoleGeneration};
+use store::{Batch, Purpose, Queue, RoleGeneration};
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -185,7 +185,7 @@ impl Mover<'_> {
         records: impl Iterator<Item = &'r Record<'r>>,
     ) -> Result<(), ResponseError> {
         let Mover { context, group, .. } = *self;
-        let mut batch = Batch::default();
+        let mut batch = Batch::new(Purpose::Copy);
         batch.set_role_generation(self.generation);
 
         let mut topics = BTreeSet::new();

@@ -10,7 +10,7 @@ use std::time::Instant;
 use protocol::codes::ResponseCode;
 use protocol::names::LITE_TOPIC;
 use remoting::shares::{self, Exceeded, Shares};
-use store::{Queue, RoleGeneration, Store};
+use store::{Purpose, Queue, RoleGeneration, Store};
 
 use super::Name;
 use super::pointer::{self, Pointer};
@@ -160,7 +160,7 @@ impl Directory {
         received_at: Instant,
     ) -> Appended {
         // A message that was just stored must get its pointer, even if that exceeds the disk watermark.
-        let mut batch = internal_batch(self.generation);
+        let mut batch = internal_batch(self.generation, Purpose::Bookkeeping);
         for &(name, at) in messages {
             let LiteTopic { slot, base, .. } = &assignments[name];
             let pointer = Pointer { parent: parent.to_owned(), name: name.to_owned(), base: *base, at };
@@ -183,7 +183,7 @@ impl Directory {
         names: &[Name],
         ended: &AtomicU64,
     ) -> Result<(), ResponseError> {
-        let mut batch = internal_batch(self.generation);
+        let mut batch = internal_batch(self.generation, Purpose::Bookkeeping);
         let Some(topics) = self.parents.get_mut(parent).filter(|_| !names.is_empty()) else { return Ok(()) };
 
         names.iter().for_each(|name| pointer::push(replica, &mut batch, &topics[name].slot, None));

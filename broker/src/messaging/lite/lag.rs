@@ -3,7 +3,7 @@
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
 use super::directory::LiteTopic;
-use super::{LiteContext, Name, State, offsets, with_state};
+use super::{LiteContext, Name, State, offsets, pointer, with_state};
 use crate::base::error::ResponseError;
 use crate::log::cursor::oldest_on_disk;
 
@@ -40,6 +40,19 @@ pub(super) fn of_group(
         .map(|lag| (&*lag.topic.slot, lag.position));
     let oldest_ms = oldest_on_disk(&context.store, first_unread).ok().flatten();
     Ok(GroupLag { total: total(&lags), unread: unread(&lags), oldest_ms })
+}
+
+/// Returns the physical offset of the oldest message that a group has not acknowledged in any lite topic of its parent.
+/// Blocks on disk I/O.
+pub(crate) fn first_unread(context: &LiteContext, group: &str) -> Result<Option<u64>, ResponseError> {
+    let Some(config) = context.groups.get(group) else { return Ok(None) };
+
+    let mut first = None;
+    for lag in of(context, &config, None)?.iter().filter(|lag| lag.messages > 0) {
+        let found = pointer::read(&context.store, &lag.topic.slot, lag.position, true)?;
+        first = first.into_iter().chain(found.map(|(pointer, _)| pointer.at)).min();
+    }
+    Ok(first)
 }
 
 /// Returns the lag of a group in one lite topic of its parent, or in each.

@@ -25,7 +25,7 @@ use protocol::mqtt::Message;
 use protocol::mqtt::names::{DEFAULT_TOPIC, topic_of};
 use protocol::names::MQTT_JOURNAL_TOPIC;
 use protocol::properties::java_hash;
-use store::{Batch, Entry, Queue, ReadError, RoleGeneration, Store};
+use store::{Batch, Entry, Purpose, Queue, ReadError, RoleGeneration, Store};
 use tracing::{error, info, warn};
 
 use super::MqttContext;
@@ -69,7 +69,7 @@ pub(super) fn commit<T>(
     if context.archive.lease.has_expired() {
         return Err(append_error(Some(&store::AppendError::ArchiveBehind)));
     }
-    context.store.check_reserve().map_err(|e| append_error(Some(&e)))?;
+    context.store.check_room(Purpose::Bookkeeping).map_err(|e| append_error(Some(&e)))?;
 
     context.mqtt.try_with_state(context, |generation, state| {
         let queue = |id| {
@@ -97,7 +97,7 @@ pub(super) fn commit<T>(
         let output = decision.output;
 
         if !output.changes.is_empty() {
-            let mut batch = internal_batch(generation);
+            let mut batch = internal_batch(generation, Purpose::Bookkeeping);
             push_changes(&mut batch, &changes, &output.changes, base, state.has_appended);
             state.place.bytes += batch.bytes() as u64;
 

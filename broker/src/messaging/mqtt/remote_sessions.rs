@@ -1,5 +1,5 @@
 //! Asks the home group how far persistent sessions have read this broker group's log. Sessions read only from disk, so a
-//! log that starts from the archive must begin before that.
+//! log that starts from the archive must begin before that, and a full disk must keep the rest.
 
 use std::time::{Duration, Instant};
 
@@ -25,17 +25,19 @@ struct Home {
     seen_at: Instant,
 }
 
-/// Keeps the result current while this broker has an archive, until it is cancelled.
+/// Keeps the result current while this broker has an archive or a filling disk, until it is cancelled.
 pub async fn run(context: &MqttContext, peers: &Peers) {
     *context.mqtt.remote_unread.lock() = Unread::Unknown;
 
     let mut home = None;
     loop {
-        let has_archive = context.live.load().archive.location.is_set();
-        let unread = if has_archive { round(context, peers, &mut home).await } else { None };
+        let is_needed = context.live.load().archive.location.is_set() || context.store.awaits_consumers();
+        let unread = if is_needed { round(context, peers, &mut home).await } else { None };
 
         *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
-        sleep(if unread.is_some() { INTERVAL } else { RETRY_DELAY }).await;
+        // While the disk needs space, each result lets it delete more.
+        let is_urgent = context.store.needs_space() && context.store.awaits_consumers();
+        sleep(if unread.is_some() && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use protocol::mqtt::Truncations;
-use store::RoleGeneration;
+use store::{Purpose, RoleGeneration};
 use tracing::{debug, warn};
 
 use crate::base::clock::now_ms;
@@ -62,7 +62,7 @@ impl StoredTruncations {
 
 /// Appends the list. It must precede the first message, so it does not wait for the archive's lease.
 fn write(replica: &Replica, generation: RoleGeneration, list: &Truncations) -> io::Result<()> {
-    let mut batch = internal_batch(generation);
+    let mut batch = internal_batch(generation, Purpose::Bookkeeping);
     checkpoint::push(replica, &mut batch, list)?;
     append_without_lease(replica, &mut batch, Instant::now())
         .failure

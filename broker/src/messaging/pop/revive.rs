@@ -12,7 +12,7 @@ use protocol::message::{NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::{MAX_RETRY_TOPIC, RETRY_PREFIX, dlq_topic};
 use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
-use store::{Batch, Queue};
+use store::{Batch, Purpose, Queue};
 
 use super::response::after_attempts;
 use super::{PopContext, is_serving};
@@ -183,7 +183,7 @@ impl Reviver<'_> {
     /// where a pop reports any damage.
     fn read(&self, due: &Due, wait: bool, bytes: &mut Vec<u8>) -> Option<Read> {
         if due.queue.is_removed()
-            || self.context.store.is_full()
+            || self.context.store.check_room(Purpose::Copy).is_err()
             || due.messages.iter().all(|(_, inflight)| inflight.orderly)
         {
             return None;
@@ -238,7 +238,7 @@ impl Reviver<'_> {
     fn copy(&self, slot: &Slot, due: &Due, records: &[RawRecord<'_>]) -> Option<Vec<bool>> {
         let context = self.context;
         let group = context.groups.get(&self.subscription.group)?;
-        let mut batch = Batch::default();
+        let mut batch = Batch::new(Purpose::Copy);
         batch.set_role_generation(self.pop_state.generation);
 
         let pushed = records.iter().zip(&due.messages).map(|((record, _), (offset, inflight))| {

@@ -31,7 +31,8 @@ const LAST: u8 = 2;
 const CHUNK_BYTES: usize = 32 << 10;
 /// A new snapshot is written when the deltas exceed the size of the last snapshot by this many bytes.
 const SNAPSHOT_SLACK_BYTES: usize = 64 << 10;
-/// A new snapshot is written when the log has grown by this many bytes, so that retention does not delete the only one.
+/// A new snapshot is written when the log has grown by this many bytes or by a segment, so that retention does not
+/// delete the only one.
 const MAX_SNAPSHOT_DISTANCE: u64 = 256 << 20;
 
 /// Topic, group, queue.
@@ -107,7 +108,8 @@ impl Journal {
 
     /// Returns whether the next checkpoint must be a snapshot.
     pub fn needs_snapshot(&self, store: &Store) -> bool {
-        let is_far = |at: u64| at < store.begin() || store.written() > at + MAX_SNAPSHOT_DISTANCE;
+        let max_distance = MAX_SNAPSHOT_DISTANCE.min(store.segment_bytes());
+        let is_far = |at: u64| at < store.begin() || store.written() > at + max_distance;
         self.delta_budget == 0 || self.base_physical.is_none_or(is_far)
     }
 

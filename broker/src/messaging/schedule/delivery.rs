@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use protocol::message::{self, Decoded};
 use protocol::names::SCHEDULE_TOPIC;
-use store::{Batch, Queue, RoleGeneration, Store};
+use store::{Batch, Purpose, Queue, RoleGeneration, Store};
 use tracing::{info, warn};
 
 use super::checkpoint::{self, Delayed};
@@ -115,7 +115,7 @@ impl DelayScheduler {
         Ok(DelayScheduler {
             generation,
             level_queues,
-            batch: internal_batch(generation),
+            batch: internal_batch(generation, Purpose::Copy),
             checkpointed: checkpointed.progress,
             checkpointed_at: 0,
             checkpointed_end: checkpointed.end,

@@ -11,7 +11,7 @@ use protocol::codes::ResponseCode;
 use protocol::message::{NewRecord, Record};
 use protocol::names::TIMER_TOPIC;
 use protocol::timer::RecallHandle;
-use store::{Batch, RoleGeneration, Stored};
+use store::{Batch, Purpose, RoleGeneration, Stored};
 
 use super::frontier::Frontier;
 use super::index::Index;
@@ -84,7 +84,7 @@ impl Scheduler {
             index: Index::new(from, replica.config.timers.entries_in_memory),
             stats: TimerStats::new(from),
             counters,
-            batch: internal_batch(generation),
+            batch: internal_batch(generation, Purpose::Copy),
             recalls: None,
             swept: from,
             swept_at_ms: 0,
@@ -170,7 +170,7 @@ impl Scheduler {
             ..replica.internal_record(TIMER_TOPIC, 0, b"0")
         };
 
-        let mut batch = Batch::default();
+        let mut batch = Batch::new(Purpose::Bookkeeping);
         batch.set_role_generation(self.generation);
         self.queue.push(&mut batch, &recall);
         let Appended { ack_condition, failure, .. } = append(replica, &mut batch, Instant::now());

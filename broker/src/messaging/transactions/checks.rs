@@ -11,6 +11,7 @@ use protocol::header::Serialization;
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::properties::{self, names};
 use protocol::requests::CheckTransactionState;
+use store::Purpose;
 use store::RoleGeneration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -84,7 +85,7 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
 
         sleep(POLL_INTERVAL.min(interval)).await;
         // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
-        if context.archive.lease.has_expired() || context.store.is_full() {
+        if context.archive.lease.has_expired() || context.store.check_room(Purpose::Copy).is_err() {
             continue;
         }
 

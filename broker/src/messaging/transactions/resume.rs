@@ -6,7 +6,7 @@ use std::time::Instant;
 use protocol::message::{self, Decoded, NewRecord, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC};
 use protocol::requests::ResumeCheckHalfMessage;
-use store::Batch;
+use store::{Batch, Purpose};
 
 use super::resolve::not_open;
 use super::{TransactionContext, checks, half};
@@ -67,7 +67,7 @@ fn reopen(
         return Err(ResponseError::no_topic(remark));
     }
 
-    let mut batch = Batch::default();
+    let mut batch = Batch::new(Purpose::Copy);
     let generation = context.store.role_generation();
     batch.set_role_generation(generation);
     context.transactions.admit_half(context, topic, None, generation)?;

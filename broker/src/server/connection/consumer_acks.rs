@@ -65,7 +65,7 @@ impl ConsumerAcks {
         let (generation, saved) = match progress {
             Progress::Pop(unsaved) => (unsaved.generation(), unsaved.save(catalog)),
             Progress::Offsets(generation) => {
-                (generation, blocking(|| catalog.metadata.log_acknowledged(catalog, &catalog.offsets)))
+                (generation, blocking(|| catalog.metadata.log_offsets(catalog, &catalog.offsets)))
             }
         };
 

@@ -29,7 +29,7 @@ use crate::server::connection::pending::{PendingResponses, SendResponder, SentBa
 use crate::server::connection::throttle::{self, Throttle};
 use crate::server::connection::{redirected, router, storage_wait};
 use crate::server::handlers::send_message::{self, LastTopic, PendingSend, SendError, SendReply};
-use crate::server::handlers::{auto_create, cancel_timer, clients, send_lite, send_reply};
+use crate::server::handlers::{auto_create, cancel_timer, clients, retry_topics, send_lite, send_reply};
 use crate::server::request::{Request, auth, ownership, tenant};
 
 /// Size at which a batch is appended without waiting for the end of the socket read.
@@ -217,6 +217,9 @@ impl BrokerSession {
         ) {
             Ok(send) => self.sends.push(send),
             // Checked only now, so that other sends do not pay for it.
+            Err(_) if self.broker.store.is_full() && retry_topics::is_retry(frame) => {
+                self.on_retry_to_full_disk(frame, received_at, out)
+            }
             Err(_) if cancel_timer::is_requested(frame) => self.on_cancellation(frame, received_at, out),
             Err(SendError::Rejected(error)) => {
                 self.pending.reject(&Caller::of(frame), &error, received_at, out)
@@ -248,6 +251,15 @@ impl BrokerSession {
         // The timer may be in the batch.
         self.commit(out);
         let result = cancel_timer::cancel(&self.broker, frame);
+        self.pending.respond(Caller::of(frame), received_at, result, out);
+    }
+
+    /// Stores a retry outside the batch, which has no room.
+    #[cold]
+    fn on_retry_to_full_disk(&mut self, frame: &FrameView<'_>, received_at: Instant, out: &mut Vec<u8>) {
+        self.commit(out);
+        let result =
+            auto_create::store_unbatched(&self.broker, self.address, &self.peer, frame, &mut self.last_topic);
         self.pending.respond(Caller::of(frame), received_at, result, out);
     }
 

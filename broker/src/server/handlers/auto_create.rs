@@ -10,8 +10,9 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::requests::SendMessage;
 use remoting::Peer;
-use store::Batch;
+use store::{Batch, Purpose};
 
+use super::retry_topics;
 use super::send_message::{self, LastTopic, SendError};
 use crate::base::error::{FAQ, ResponseError, append_error};
 use crate::base::tenant::Tenant;
@@ -38,7 +39,7 @@ pub fn send(
 }
 
 /// Stores one send outside the connection's batch and returns its response.
-pub(super) fn store_unbatched(
+pub fn store_unbatched(
     broker: &Arc<Broker>,
     address: SocketAddr,
     peer: &Peer,
@@ -46,7 +47,7 @@ pub(super) fn store_unbatched(
     last: &mut LastTopic,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::default();
+    let mut batch = Batch::new(if retry_topics::is_retry(frame) { Purpose::Copy } else { Purpose::Send });
     // Capture the role generation before any check, so that the append fails if the role changes in between.
     batch.set_role_generation(broker.store.role_generation());
 

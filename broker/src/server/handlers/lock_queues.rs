@@ -64,7 +64,7 @@ pub fn unlock(broker: &Broker, r: LockBatch) {
 }
 
 /// Logs a lock change in controller mode, so that the next master does not grant the queue to a second consumer.
-/// Skipped if the disk is full, so that consumers keep running.
+/// A failure is ignored, so that consumers keep running.
 fn replicate(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) -> Option<AckCondition> {
     let is_elected = broker.failover.is_some() && broker.role.is_master();
     if !is_elected || r.client_id.len() + r.consumer_group.len() > MAX_NAME_BYTES {

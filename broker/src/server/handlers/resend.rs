@@ -18,7 +18,7 @@ use protocol::pop::Source;
 use protocol::properties::{self, names};
 use protocol::requests::ResendDeadLetter;
 use remoting::Reply;
-use store::Batch;
+use store::{Batch, Purpose};
 
 use super::admin::message_state::match_filters;
 use super::retry_topics::topic_of_group;
@@ -54,7 +54,7 @@ pub fn resend(
     may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::default();
+    let mut batch = Batch::new(Purpose::Copy);
     let group = &*r.group;
     let reject = |why| Ok(rejection(group, &why));
     batch.set_role_generation(broker.store.role_generation());

@@ -7,6 +7,8 @@ use std::time::Instant;
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::codes::RequestCode;
+use protocol::frame::FrameView;
 use protocol::requests::SendMessage;
 use protocol::{names, properties};
 
@@ -17,6 +19,13 @@ use crate::messaging::reads::retry_owner;
 use crate::messaging::schedule::retry;
 use crate::server::broker::Broker;
 use crate::server::handlers::send_checks::check_topic;
+
+/// Returns whether a send goes to a retry topic. That is how an orderly consumer gives up on a message.
+#[cold]
+pub fn is_retry(frame: &FrameView<'_>) -> bool {
+    let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext);
+    request.is_ok_and(|request| request.topic.starts_with(names::RETRY_PREFIX))
+}
 
 /// Inspects a direct send to a retry topic. Redirects it to the dead letter topic if its retries are exhausted or the
 /// group consumes in order and so would not wait for it.

@@ -8,7 +8,7 @@ use protocol::codes::ResponseCode;
 use protocol::message::{self, Decoded, NewRecord, Record, SYS_TRANSACTION};
 use protocol::names::SCHEDULE_TOPIC;
 use protocol::requests::SendMessageBack;
-use store::Batch;
+use store::{Batch, Purpose};
 
 use super::send_checks::check_properties;
 use crate::base::error::{ResponseError, append_error};
@@ -31,7 +31,7 @@ pub fn send_back(
     may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::default();
+    let mut batch = Batch::new(Purpose::Copy);
     batch.set_role_generation(broker.store.role_generation());
 
     // A read-only broker still takes dead letters. An orderly consumer could otherwise never pass a message that fails,

@@ -16,7 +16,7 @@ use protocol::requests::{EncodeExt, MissingField, SendMessage};
 use protocol::timer::RecallHandle;
 use remoting::Peer;
 use store::index::keys;
-use store::{Batch, Queue, Stored};
+use store::{Batch, Purpose, Queue, Stored};
 
 use super::retry_topics;
 use crate::base::caller::Caller;
@@ -150,7 +150,7 @@ pub fn prepare(
 
     let mut request = SendMessage::decode(caller.code, &frame.header.ext)?;
     if request.topic.starts_with(names::RETRY_PREFIX) {
-        divert_retry(broker, peer, frame, &mut request)?;
+        divert_retry(broker, peer, frame, &mut request, batch.purpose())?;
     }
     check_message(broker, &request, frame.body)?;
     let (queue_id, queue) = find_queue(broker, frame, &request, last)?;
@@ -202,7 +202,10 @@ fn divert_retry(
     peer: &Peer,
     frame: &FrameView<'_>,
     request: &mut SendMessage<'_>,
+    purpose: Purpose,
 ) -> Result<(), ResponseError> {
+    // The session then stores it in a batch of its own.
+    broker.store.check_room(purpose).map_err(|e| append_error(Some(&e)))?;
     Tenant::scope(tenant::of(broker, peer, frame, None), || retry_topics::divert(broker, request))
 }
 

@@ -13,7 +13,7 @@ use crate::base::clock;
 use crate::cluster::{disk_health, repair};
 use crate::log::role::Role;
 use crate::messaging::consumption::backlog;
-use crate::messaging::{lite, mqtt, retention, timer};
+use crate::messaging::{full_disk, lite, mqtt, retention, timer};
 use crate::server::broker::Broker;
 use crate::server::connection::{moves, revocation};
 use crate::server::metrics;
@@ -23,6 +23,10 @@ use crate::server::request::auth;
 const CLIENT_SCAN_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
 const RETENTION_HOLD_INTERVAL: Duration = Duration::from_secs(10);
+/// Interval for making room on a disk that needs space.
+const FULL_DISK_INTERVAL: Duration = Duration::from_secs(1);
+/// That looks at every subscription, so each pass is followed by a pause of this multiple of its duration.
+const FULL_DISK_PAUSE_FACTOR: u32 = 4;
 
 /// Interval for comparing the features in use with those that the store lists.
 const FEATURE_INTERVAL: Duration = Duration::from_secs(5);
@@ -50,7 +54,7 @@ pub(super) fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut 
     tasks.spawn("offset-persistence", persist_offsets(broker.clone()));
     tasks.spawn("features", record_features(broker.clone()));
     tasks.spawn("disk-health", disk_health::watch(broker.catalog.clone(), health.clone()));
-    tasks.spawn("retention-hold", update_retention_hold(broker.clone()));
+    tasks.spawn("retention-hold", release_segments(broker.clone()));
     let broker = broker.clone();
     tasks.spawn("timer-index", async move { timer::maintain_runs(&broker, &broker.timers).await });
 }
@@ -140,11 +144,22 @@ async fn replicate_offsets(broker: Arc<Broker>) {
     }
 }
 
-/// Periodically releases to retention the segments that no longer hold scheduled messages.
-async fn update_retention_hold(broker: Arc<Broker>) {
+/// Periodically releases to retention the segments that are no longer needed, and more often while the disk needs space.
+async fn release_segments(broker: Arc<Broker>) {
+    let mut updated_at = Instant::now();
     loop {
-        ticks::next(RETENTION_HOLD_INTERVAL).await;
-        clock::blocking(|| retention::update_hold(&broker));
+        ticks::next(FULL_DISK_INTERVAL).await;
+        let began = Instant::now();
+        if broker.store.needs_space() {
+            if let Err(e) = clock::blocking(|| full_disk::make_room(&broker)) {
+                warn!("cannot find the consumed messages, so none are deleted early: {e}");
+            }
+            tokio::time::sleep(began.elapsed() * FULL_DISK_PAUSE_FACTOR).await;
+        } else if updated_at.elapsed() >= RETENTION_HOLD_INTERVAL {
+            updated_at = began;
+            clock::blocking(|| retention::update_hold(&broker));
+            broker.store.explain_fullness(String::new());
+        }
     }
 }
 

@@ -233,7 +233,8 @@ impl Simulation {
         if self.broker.topics.get(name).is_none() {
             return self.create_topic(name);
         }
-        if self.broker.store.is_full() {
+        // The disk is only as large as the log, and may lack room for the checkpoints of a deletion.
+        if self.broker.store.space().unwrap().free < 16 << 10 {
             return;
         }
         cascade::delete_topic(&self.broker.consumption_context, name).unwrap();

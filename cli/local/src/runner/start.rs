@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use manifest::Validated;
-use manifest::units::ByteSize;
 use members::{ProbeResults, RemoteMembers, Secret};
 use planner::step::WaitReason;
 use tokio::sync::mpsc;
@@ -19,7 +18,7 @@ use crate::event::Event;
 use crate::files::{self, DataDir};
 use crate::free_ports::ports_in_use;
 use crate::member_states::MemberStates;
-use crate::model::{ClusterModel, Rejected, is_broker};
+use crate::model::{ClusterModel, Rejected};
 use crate::options::LocalOptions;
 use crate::placement::HostLayout;
 use crate::ports::PortSlot;
@@ -120,9 +119,6 @@ impl Runner {
         self.persist()?;
         self.mount()?;
         self.mount_archive_secrets()?;
-        if let Some(note) = self.disk_space_warning() {
-            self.note(note);
-        }
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
         self.open_sockets(calls);
@@ -152,22 +148,5 @@ impl Runner {
             Ok(sockets) => self.sockets = sockets,
             Err(why) => self.note(why),
         }
-    }
-
-    fn disk_space_warning(&self) -> Option<String> {
-        let effective = manifest::resolve(self.model.manifest());
-        let brokers = &effective.brokers;
-        let members = self.model.pods().values().filter(|pod| is_broker(pod)).count() as u64;
-        let wanted = brokers.storage_size?.0.saturating_mul(members);
-        let free = self.data.free_bytes().filter(|free| *free < wanted)?;
-        Some(format!(
-            "spec.brokers.storage.size requests {} in total, but only {:.1}Gi are free in {}; brokers {} \
-             once disk usage reaches {}%",
-            ByteSize(wanted),
-            free as f64 / (1_u64 << 30) as f64,
-            self.data.path.display(),
-            if brokers.deletes_unexpired { "delete old messages" } else { "are about to reject sends" },
-            brokers.disk_full_percent,
-        ))
     }
 }

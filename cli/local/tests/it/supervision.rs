@@ -223,14 +223,3 @@ async fn ephemeral_volume_is_cleared_at_start_and_removed_at_stop() {
     cluster.stop().await;
     assert!(!store.exists());
 }
-
-#[tokio::test]
-async fn warns_if_the_disk_is_smaller_than_the_requested_storage() {
-    let fixture = Fixture::new("exit 2");
-    let cluster =
-        fixture.launch(&brokers("groups: 2, replicasPerGroup: 1, storage: { size: 4000Pi }")).unwrap();
-    cluster.stop().await;
-    let note = fixture.events.lock().unwrap().first().cloned();
-    let Some(Event::Note(note)) = note else { panic!("{note:?}") };
-    assert!(note.starts_with("spec.brokers.storage.size requests 8000Pi in total, but only "), "{note}");
-}

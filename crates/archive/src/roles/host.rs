@@ -140,6 +140,9 @@ pub trait Host: Replica {
     /// Returns the epoch of the log's last record.
     fn last_epoch(&self) -> u64;
 
+    /// Gives an empty log the segment size of the archive, unless the settings name another.
+    fn adopt_segment_bytes(&self, bytes: u64) -> io::Result<()>;
+
     /// Prepares a log that came from the archive for joining the master of a term.
     fn adopt_epochs(&self, term: &Term) -> io::Result<()>;
 

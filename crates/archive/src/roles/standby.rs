@@ -152,6 +152,10 @@ impl<'h, H: Host> Standby<'h, H> {
 
         let read_at = Instant::now();
         let mut journal = self.read(&settings.location, &settings.name).await?;
+        if let Some(current) = journal.state().ownership() {
+            host.adopt_segment_bytes(current.claim.segment_bytes)?;
+        }
+
         let mut me = host.identity();
         let state = journal.state().clone();
         let decision = claim::decide_following(&state, &saved.record, &me, host.bounds().is_empty());

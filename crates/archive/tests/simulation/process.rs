@@ -183,6 +183,10 @@ impl Host for Handle {
         last.filter(|last| last.claim == disk.record.claim).map_or(0, |last| last.epoch)
     }
 
+    fn adopt_segment_bytes(&self, _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     fn adopt_epochs(&self, term: &Term) -> io::Result<()> {
         let disk = &mut self.world().brokers[self.id].disk;
         disk.is_unclean = true;

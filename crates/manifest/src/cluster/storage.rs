@@ -48,7 +48,8 @@ pub struct Storage {
     #[schemars(range(min = 50, max = 94))]
     pub disk_full_percent: i32,
     /// What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not;
-    /// `RejectSends` keeps them, and rejects sends until there is space. Default: `DeleteOldest`. Live.
+    /// `RejectSends` deletes only consumed ones, and rejects sends if that is not enough.
+    /// Default: `DeleteOldest`. Live.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_full: Option<WhenFull>,
 }

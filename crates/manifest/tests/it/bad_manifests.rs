@@ -697,9 +697,9 @@ fn invalid_storage_settings_are_rejected() {
         ),
         (storage("size: 0"), &[r#"spec.brokers.storage.size: "0": must be more than 0"#]),
         (
-            storage("type: EmptyDir, size: 2Gi"),
+            storage("type: EmptyDir, size: 32Mi"),
             &[
-                r#"spec.brokers.storage.size: "2Gi": must be at least 4Gi with storage.type EmptyDir: room for 4 files of messages, of 1Gi each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"#,
+                r#"spec.brokers.storage.size: "32Mi": must be at least 64Mi with storage.type EmptyDir: room for 4 files of messages, of 16Mi each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"#,
             ],
         ),
         (storage(r#"size: "0""#), &[r#"spec.brokers.storage.size: "0": must be more than 0"#]),

@@ -18,6 +18,9 @@ pub struct JoinReply {
     /// The claim on the archive under which the master serves. A slave with another one may have a different history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub claim: Option<String>,
+    /// The size of the master's segments.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub segment_bytes: Option<u64>,
 }
 
 /// GET_LOG_RANGE (19020): requests a commit log range from another replica. The response is the longest prefix that the

@@ -77,9 +77,9 @@ table! {
     /// The store's capacity, for a directory whose limit the file system does not report, such as an `emptyDir`. 0
     /// means the file system's capacity.
     storeSpaceBytes: Bytes(0..=1 << 60) = 0, Field("spec.brokers.storage.size");
-    /// The size of new commit log segments. At least `maxMessageSize` plus 64 KiB and 8 bytes; in a manifest, at least
-    /// 128 KiB.
-    mappedFileSizeCommitLog: Bytes(64 << 10..=1 << 30) = 1 << 30, Immutable(ValueForm::Bytes(128 << 10, 1 << 30));
+    /// The size of commit log segments. At least `maxMessageSize` plus 64 KiB and 8 bytes; in a manifest, at least
+    /// 128 KiB. 0 means that a new store chooses between 16 MiB and 1 GiB, by the size of its disk, and keeps that.
+    mappedFileSizeCommitLog: Bytes(0..=1 << 30) = 0, Immutable(ValueForm::Bytes(128 << 10, 1 << 30));
     /// With synchronous flush, the unflushed bytes above which sends are rejected with `SYSTEM_BUSY`.
     maxUnflushedBytes: Bytes(1 << 20..=64 << 30) = 256 << 20, Restart;
     /// How many zeros are written ahead of the end of the log at a time, which speeds up small synchronous flushes. 0

@@ -24,11 +24,11 @@ const RETRY_DELAY: Duration = Duration::from_secs(30);
 pub(super) async fn run(master: &Attempt<'_>) -> Infallible {
     let Attempt { context, link, .. } = *master;
     let store = &context.store;
-    let size = context.config.segment_bytes;
+    let size = store.segment_bytes();
 
     loop {
         ticks::next(CHECK_INTERVAL).await;
-        // Require space for one more segment, or retention would delete this one when the next is created.
+        // Require space for one more segment, or retention would soon delete this one again.
         while let Some(base) = store.begin().checked_sub(size)
             && link.master_begin().is_some_and(|begin| base >= begin)
             && blocking(|| store.has_room(2 * size))
@@ -53,7 +53,7 @@ async fn copy(master: &Attempt<'_>, base: u64) -> io::Result<()> {
     let epochs: Vec<_> = log.epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
 
     let mut at = base;
-    let end = base + context.config.segment_bytes;
+    let end = base + context.store.segment_bytes();
     while at < end {
         let bytes = repair::fetch(context, &client, at..end, &epochs).await.map_err(io::Error::other)?;
         if bytes.is_empty() {

@@ -10,7 +10,7 @@ use protocol::codes::ResponseCode;
 use replication::epochs::History;
 use replication::{Join, LocalLog, MasterLog, decide_join};
 use store::set_aside::Kind as Kept;
-use store::{AppendLogError, QueueStarts};
+use store::{AppendLogError, QueueStarts, STANDARD_SEGMENT_BYTES};
 use tracing::warn;
 
 use super::rejoin::rejoin;
@@ -69,6 +69,10 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
         }
     };
     align_log(attempt, &client, bounds).await?;
+
+    let segment_bytes = master.gantry.as_ref().and_then(|gantry| gantry.segment_bytes);
+    blocking(|| context.store.adopt_segment_bytes(segment_bytes.unwrap_or(STANDARD_SEGMENT_BYTES)))
+        .map_err(disk("use the master's segment size"))?;
 
     blocking(|| match kind {
         Kind::Gantry => Position::remove(&context.config),

@@ -55,6 +55,7 @@ impl<H: Host> Standby<'_, H> {
         let name = source_group(&settings.name, &self.groups, &settings.source.url);
         let journal = self.read(&settings.source, name.as_ref().unwrap_or(&settings.name)).await?;
         if let Some(current) = journal.state().ownership() {
+            host.adopt_segment_bytes(current.claim.segment_bytes)?;
             claim::check_segments(&current.claim, host.segment_bytes())?;
         }
 

@@ -295,6 +295,10 @@ impl Host for Process {
         0
     }
 
+    fn adopt_segment_bytes(&self, _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     fn adopt_epochs(&self, _: &Term) -> io::Result<()> {
         Ok(())
     }

@@ -35,8 +35,8 @@ table! {
     /// Disk usage in percent from which the oldest segments are deleted even if they have not expired. The newest
     /// segment is always kept.
     diskSpaceCleanForciblyRatio: Number(10..=99) = 85, Field("spec.brokers.storage.diskFullPercent");
-    /// Whether `diskSpaceCleanForciblyRatio` deletes segments that have not expired. If not, the disk fills until writes
-    /// are rejected. `spec.brokers.storage.whenFull` sets it too.
+    /// Whether `diskSpaceCleanForciblyRatio` deletes segments that have unread messages. If not, those fill the disk
+    /// until sends are rejected. `spec.brokers.storage.whenFull` sets it too.
     cleanFileForciblyEnable: Flag = true, Live;
     /// Disk usage in percent from which writes are rejected. At least `diskSpaceCleanForciblyRatio`.
     diskSpaceWarningLevelRatio: Number(10..=100) = 90, Field("spec.brokers.storage.diskFullPercent");
