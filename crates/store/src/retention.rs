@@ -20,6 +20,14 @@ pub struct RetentionPolicy {
     pub reject_percent: u8,
 }
 
+impl RetentionPolicy {
+    /// Returns the disk usage at which consumed segments are deleted before they expire. It is just below
+    /// `force_percent`, where the status warns, so that a disk whose consumers keep up causes no warning.
+    pub fn consumed_percent(&self) -> u8 {
+        self.force_percent.min(self.reject_percent).saturating_sub(1)
+    }
+}
+
 impl Default for RetentionPolicy {
     fn default() -> Self {
         RetentionPolicy {
@@ -101,7 +109,7 @@ pub fn decide_removal(
     let early_end = match keep {
         Keep::Unexpired => 0,
         _ if policy.deletes_unexpired && used_percent >= policy.force_percent => u64::MAX,
-        _ if used_percent >= policy.force_percent.min(policy.reject_percent) => unread,
+        _ if used_percent >= policy.consumed_percent() => unread,
         _ => 0,
     };
 
@@ -175,10 +183,10 @@ mod tests {
 
         let early = |protected, used| decide_removal(&sealed[2..], protected, day, used, &rejecting);
         let consumed = Protected { unread: 3, ..free };
-        assert_eq!(early(consumed, 85), [2], "and what is consumed");
+        assert_eq!(early(consumed, 84), [2], "and what is consumed");
         assert_eq!(early(Protected { keep: Keep::From(0), ..consumed }, 85), [2]);
         let kept = [
-            ("there is room", consumed, 84),
+            ("there is room", consumed, 83),
             ("unread", Protected { unread: 2, ..free }, 99),
             ("scheduled", Protected { hold: 2, ..consumed }, 99),
             ("another replica has room", Protected { keep: Keep::Unexpired, ..consumed }, 99),

@@ -34,8 +34,7 @@ impl Store {
 
     /// Returns whether the disk is so full that unexpired segments should be deleted.
     pub fn needs_space(&self) -> bool {
-        let policy = self.retention.lock();
-        self.used_percent() >= policy.force_percent.min(policy.reject_percent)
+        self.used_percent() >= self.retention.lock().consumed_percent()
     }
 
     /// Like [`Store::enforce_retention`], but while the store [needs space](Store::needs_space), it also deletes

@@ -101,3 +101,17 @@ fn a_broker_group_that_lost_all_stores_comes_back_from_the_archive() {
     assert_eq!(storage.state().abandoned, []);
     storage.verify();
 }
+
+#[test]
+fn a_copy_on_a_larger_volume_takes_the_segment_size_of_the_archive() {
+    let on_volume = |size| [("mappedFileSizeCommitLog", "0"), ("storeSpaceBytes", size)];
+    let storage = Storage::directory();
+    let site = Site::start("only", &storage, &Setup { config: &on_volume("1000MiB"), ..Setup::default() });
+    let ledger = Ledger::with_failover();
+    site.wait_primary();
+    site.send(&ledger, 10, 100);
+    site.wait_archived();
+
+    let copy = Site::copy(&storage, None, &Setup { config: &on_volume("4GiB"), ..Setup::default() });
+    copy.verify(&ledger);
+}

@@ -11,7 +11,7 @@ use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
 use tests::sizes::Sizes;
 
-use crate::replication::{assert_has_everything, plan};
+use crate::replication::{CONFIG, assert_has_everything, plan};
 
 /// Timeout for the longest catch-up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -107,4 +107,20 @@ impl std::fmt::Display for PerSecond {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:.0}/s", self.0)
     }
+}
+
+#[test]
+fn a_slave_on_a_larger_volume_takes_the_segment_size_of_its_master() {
+    let config = [CONFIG, &[("mappedFileSizeCommitLog", "0"), ("storeSpaceBytes", "1000MiB")]].concat();
+    let group = Group::without_slaves(&Setup { config: &config, ..Setup::pair() });
+    group.slave().set("storeSpaceBytes", "4GiB");
+    group.slave().start_and_wait();
+
+    let ledger = Arc::new(Ledger::default());
+    let load = Load::start(&ledger, &Plan { count: Some(40), sizes: Sizes::Each(500_000), ..plan(&group) });
+    until("everything to be sent", || load.is_finished().then_some(()));
+    load.stop();
+
+    group.assert_logs_identical();
+    assert!(group.slave().store().join(format!("commitlog/{:020}", 16 << 20)).exists());
 }

@@ -1225,7 +1225,7 @@ spec:
                         minLength: 1
                         type: string
                       whenFull:
-                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` keeps them, and rejects sends until there is space. Default: `DeleteOldest`. Live."
+                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` deletes only consumed ones, and rejects sends if that is not enough. Default: `DeleteOldest`. Live."
                         enum:
                         - DeleteOldest
                         - RejectSends
