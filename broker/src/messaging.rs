@@ -2,7 +2,7 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
-//! | [`subsystems`], [`retention`], `unread`, [`full_disk`], [`takeover`] | what concerns all of them: their state, the part of the log that they need, deletion of the rest, and the import from a Java master |
+//! | [`subsystems`], [`retention`], [`unread`], [`full_disk`], [`takeover`] | what concerns all of them: their state, the part of the log that they need, deletion of the rest, and the import from a Java master |
 //! | [`consumption`] | the upkeep of consumer groups, whether they pull or pop: lag, resets, deletions and retries |
 //! | [`pop`], [`lite`], [`mqtt`] | POP consumption, lite topics, and the sessions of MQTT clients |
 //! | [`transactions`], [`timer`], [`schedule`] | half messages, timer messages, and delay levels with retries |
@@ -26,4 +26,4 @@ pub mod subsystems;
 pub(crate) mod takeover;
 pub mod timer;
 pub mod transactions;
-mod unread;
+pub mod unread;

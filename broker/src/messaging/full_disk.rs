@@ -4,10 +4,11 @@ use std::io;
 
 use tracing::debug;
 
+use super::mqtt;
 use super::pop_state::checkpoint::snapshot_position;
 use super::retention::update_hold;
 use super::subsystems::Subsystems;
-use super::unread;
+use super::unread::{self, Holder, Unread};
 use crate::log::role::Role;
 
 /// Deletes what the store may delete now. Blocks on disk I/O.
@@ -16,37 +17,43 @@ pub fn make_room(subsystems: &Subsystems) -> io::Result<()> {
     update_hold(subsystems);
 
     let consumed_end = match subsystems.role.current() {
-        _ if !store.awaits_consumers() => 0,
-        Role::Master(_) => consumed_end(subsystems)?,
+        Role::Master(_) if store.awaits_consumers() => return make_room_on_master(subsystems),
         // Only a master knows about all readers.
         Role::Slave(link) => link.master_begin().unwrap_or(0),
-        Role::Idle => 0,
+        Role::Master(_) | Role::Idle => 0,
     };
+
     store.remove_consumed(store.now_ms(), consumed_end);
+    store.explain_fullness(String::new());
     Ok(())
 }
 
-fn consumed_end(subsystems: &Subsystems) -> io::Result<u64> {
+fn make_room_on_master(subsystems: &Subsystems) -> io::Result<()> {
     let store = &subsystems.store;
     // Read first, so that messages that arrive during the search come after it.
     let end = store.readable_end();
-    let first = unread::first(subsystems)?;
+    let local = unread::first(subsystems)?;
+    let remote = match subsystems.mqtt.remote_unread() {
+        mqtt::Unread::Unknown => Some(Unread { physical: 0, holder: Holder::Unknown }),
+        mqtt::Unread::Nothing => None,
+        mqtt::Unread::From(physical) => Some(Unread { physical, holder: Holder::MqttSession }),
+    };
+    let unread = Vec::from_iter(local.into_iter().chain(remote));
 
-    // Only complete segments can be deleted, so a reader in the last one is not the cause.
-    let is_cause = |first: &&unread::Unread| first.physical + store.segment_bytes() < end;
-    let cause = first.as_ref().filter(is_cause).map(|first| first.holder.to_string());
-    store.explain_fullness(cause.unwrap_or_default());
-
-    let mut consumed_end = first.map_or(end, |first| first.physical.min(end));
     // The snapshot has the acknowledgements that are ahead of a group's offset.
-    if subsystems.pop.state(subsystems).is_ok_and(|state| !state.is_empty()) {
-        consumed_end = snapshot_position(store)?.map_or(consumed_end, |at| at.min(consumed_end));
-    }
+    let is_popped = subsystems.pop.state(subsystems).is_ok_and(|state| !state.is_empty());
+    let snapshot = if is_popped { snapshot_position(store)? } else { None };
+    let consumed_end = unread.iter().map(|unread| unread.physical).chain(snapshot).fold(end, u64::min);
 
     // After a crash or a failover, older offsets would point at deleted messages, which would count as lost.
     subsystems.replicate_offsets();
     if let Err(e) = subsystems.persist_offsets() {
         debug!("deleting consumed messages before their offsets are written: {e}");
     }
-    Ok(consumed_end)
+    store.remove_consumed(store.now_ms(), consumed_end);
+
+    let oldest_end = store.begin() + store.segment_bytes();
+    let cause = unread.iter().find(|unread| unread.physical < oldest_end);
+    store.explain_fullness(cause.map(|unread| unread.holder.to_string()).unwrap_or_default());
+    Ok(())
 }

@@ -116,7 +116,14 @@ impl Mqtt {
 
         let name = &catalog.config.name;
         self.with_state(catalog, |_, state| {
-            state.sessions().filter_map(|session| queries::first_unread(session, name)).min()
+            let recorded = state.sessions().filter_map(|session| queries::first_unread(session, name)).min();
+
+            let subscribed = state.sessions().filter(|session| !session.state.subscriptions.is_empty());
+            let positions = subscribed.map(|session| &session.state.positions);
+            let since_ms = positions.filter(|it| it.offset(name).is_none()).map(|it| it.since_ms).min();
+            let by_time = since_ms.map(|ms| catalog.store.segment_at_time(ms));
+
+            recorded.into_iter().chain(by_time).min()
         })
     }
 

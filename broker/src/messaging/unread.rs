@@ -13,9 +13,9 @@ use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names::{self, CHECK_MAX_TIME_TOPIC, NOT_SENDABLE, REPLY_SUFFIX, RETRY_PREFIX, TRACE_TOPIC};
 use store::Queue;
 
+use super::lite;
 use super::subscriptions::start_time;
 use super::subsystems::Subsystems;
-use super::{lite, mqtt};
 use crate::catalog::state::Catalog;
 use crate::log::cursor::first_entry;
 
@@ -65,7 +65,8 @@ impl fmt::Display for Holder {
     }
 }
 
-/// Returns the oldest unread message of a master, or `None` if there is none. Blocks on disk I/O.
+/// Returns the oldest unread message of a master, or `None` if there is none. MQTT sessions that another broker group
+/// stores are not considered. Blocks on disk I/O.
 pub fn first(subsystems: &Subsystems) -> io::Result<Option<Unread>> {
     let catalog = &*subsystems.catalog;
     let mut found = Vec::new();
@@ -84,11 +85,6 @@ pub fn first(subsystems: &Subsystems) -> io::Result<Option<Unread>> {
 
     let local = subsystems.mqtt.first_unread(catalog).map_err(|e| io::Error::other(e.remark))?;
     found.extend(local.map(|physical| Unread { physical, holder: Holder::MqttSession }));
-    found.extend(match subsystems.mqtt.remote_unread() {
-        mqtt::Unread::Unknown => Some(Unread { physical: 0, holder: Holder::Unknown }),
-        mqtt::Unread::Nothing => None,
-        mqtt::Unread::From(physical) => Some(Unread { physical, holder: Holder::MqttSession }),
-    });
 
     Ok(found.into_iter().min())
 }

@@ -8,6 +8,7 @@ use broker::log::role::TargetRole;
 use broker::messaging::consumption::cascade;
 use broker::messaging::consumption::cascade::DeleteOffsets;
 use broker::messaging::lite::expiry::{expire, measure};
+use broker::messaging::unread::{self, Holder};
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -214,6 +215,24 @@ async fn restart(member: Member, settings: Pairs<'_>) -> (Member, Client) {
     let mut client = Client::of(&member, "c").await;
     client.subscribe(&[]).await;
     (member, client)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_holds_the_log_until_it_is_acknowledged() {
+    let (_dir, member, mut c) = start(&[], &[]).await;
+    c.send(&[("a", "p")]).await;
+    let second = member.broker.store.written();
+    c.send(&[("b", "q")]).await;
+    let first_unread = || unread::first(&member.broker).unwrap().map(|it| (it.physical, it.holder));
+    let holder = Holder::Group { group: "G".into(), topic: "T".into() };
+
+    c.subscribe(&["a"]).await;
+    assert_eq!(c.drain().await, "a 0 p");
+    assert_eq!(first_unread(), Some((second, holder)), "nobody has subscribed to it yet");
+
+    c.subscribe(&["b"]).await;
+    assert_eq!(c.drain().await, "b 0 q");
+    assert_eq!(first_unread(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -123,16 +123,19 @@ impl Store {
     }
 
     /// Removes the copies that are older than a store time; when space is short, also all of kind [`Kind::Tail`].
-    pub(crate) fn expire_set_aside(&self, before_ms: i64, is_short_of_space: bool) -> io::Result<()> {
+    /// Returns whether there were any.
+    pub(crate) fn expire_set_aside(&self, before_ms: i64, is_short_of_space: bool) -> io::Result<bool> {
+        let mut has_removed = false;
         let dir = dir(&self.log_dir);
         for kind in [Kind::Tail, Kind::Lost] {
             for name in names(&*self.disk, &dir, kind)? {
                 let time = name.split('-').nth(1).and_then(|time| time.parse::<i64>().ok());
                 if time.is_some_and(|time| time < before_ms) || (kind == Kind::Tail && is_short_of_space) {
                     self.disk.remove(&dir.join(name))?;
+                    has_removed = true;
                 }
             }
         }
-        Ok(())
+        Ok(has_removed)
     }
 }

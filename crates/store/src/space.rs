@@ -55,13 +55,15 @@ impl Store {
         let _guard = self.maintenance.lock();
         self.seal_pending_locked();
 
-        let is_filling = self.refresh_usage().is_some_and(|used| used >= policy().max_used_percent);
-        if let Err(e) = self.expire_set_aside(now_ms - policy().reserved_ms, is_filling) {
-            warn!("remove expired files of set-aside: {e}");
+        let Some(used) = self.refresh_usage() else { return };
+        match self.expire_set_aside(now_ms - policy().reserved_ms, used >= policy().max_used_percent) {
+            Ok(true) => _ = self.refresh_usage(),
+            Ok(false) => {}
+            Err(e) => warn!("remove expired files of set-aside: {e}"),
         }
 
         for _ in 0..retention::MAX_REMOVALS {
-            let Some(used) = self.refresh_usage() else { return };
+            let used = self.used_percent();
             let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
             let policy = policy();
             let sealed = self.sealed_segments(now_ms);
@@ -83,9 +85,11 @@ impl Store {
                 }
                 info!(base, used_percent = used, early, "segment removed");
             }
-        }
 
-        self.refresh_usage();
+            if self.refresh_usage().is_none() {
+                return;
+            }
+        }
     }
 
     /// Returns when an unexpired segment was last deleted for lack of space, in ms since the Unix epoch. `None` if that
@@ -113,6 +117,13 @@ impl Store {
     pub fn expiring_end(&self, now_ms: i64) -> u64 {
         let sealed = self.sealed_segments(now_ms);
         retention::decide_expiring(&sealed, now_ms, self.used_percent(), &self.retention.lock())
+    }
+
+    /// Returns the start of the first segment that may have records stored at `time_ms` or later.
+    pub fn segment_at_time(&self, time_ms: i64) -> u64 {
+        let segments = self.segments.read();
+        let found = segments.iter().find(|segment| segment.last_store_time() >= time_ms);
+        found.or(segments.back()).map_or(0, |segment| segment.base)
     }
 
     /// Returns whether [`Store::hold_from`] protects the oldest segment.

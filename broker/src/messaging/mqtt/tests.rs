@@ -17,6 +17,7 @@ use testkit::random::Random;
 use super::{Cache, journal, maintenance, read};
 use crate::base::clock::now_ms;
 use crate::catalog::tables::topics::read_write_topic;
+use crate::messaging::unread;
 use crate::server::broker::Broker;
 use crate::testing;
 
@@ -248,6 +249,18 @@ fn compaction_releases_the_old_log_once_its_copies_are_durable() {
     assert_eq!(home.state(), before);
     let (offsets, _) = home.records(0);
     assert!(offsets.windows(2).all(|pair| pair[1] - pair[0] <= home.broker.config.max_record_bytes() as u64));
+}
+
+#[test]
+fn a_session_holds_the_log_before_it_has_recorded_a_position() {
+    let mut home = Home::new(&[]);
+    let holder = |home: &Home| unread::first(&home.broker).unwrap().map(|it| (it.physical, it.holder));
+    home.write(0, vec![connect(1, "a", "", "")]);
+    assert_eq!(holder(&home), None);
+
+    let subscription = Box::new(Subscription { filter: "t/#".into(), ..Subscription::default() });
+    home.write(0, vec![Entry { connection: 1, action: Action::Subscribe { subscription } }]);
+    assert_eq!(holder(&home), Some((0, unread::Holder::MqttSession)));
 }
 
 #[test]
