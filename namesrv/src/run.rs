@@ -15,6 +15,7 @@ use futures_util::future::BoxFuture;
 use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
+use remoting::pauses::Wait;
 use remoting::ticks;
 use tokio::net::TcpListener;
 use tracing::{info, warn};
@@ -229,7 +230,12 @@ async fn disconnect_clients_without_brokers(server: Arc<NameServer>) {
 /// Periodically removes brokers whose heartbeat has timed out. The first scan runs after one interval.
 async fn scan(server: Arc<NameServer>) {
     loop {
-        tokio::time::sleep(server.live().scan_not_active_broker_interval).await;
-        server.scan(tokio::time::Instant::now().into_std());
+        let began = tokio::time::Instant::now().into_std();
+        let wait = Wait::new(began, began + server.live().scan_not_active_broker_interval);
+        tokio::time::sleep_until(wait.due().into()).await;
+
+        let now = tokio::time::Instant::now().into_std();
+        server.routes.write().discount(wait, now);
+        server.scan(now);
     }
 }

@@ -9,6 +9,7 @@ use daemon::health::Health;
 use parking_lot::Mutex;
 use protocol::bodies::failover::Policy;
 use protocol::reasons::Warning;
+use remoting::pauses::Wait;
 use store::disk::real::ACTIVITY;
 use store::disk::watch::{Activity, DiskHealth, Observer};
 use tracing::{error, info};
@@ -124,8 +125,28 @@ fn check_while_used(
 }
 
 fn condition() -> DiskHealth {
-    static OBSERVER: LazyLock<Mutex<Observer>> = LazyLock::new(|| Mutex::new(Observer::new(Instant::now())));
-    OBSERVER.lock().poll(&ACTIVITY, Instant::now())
+    static SAMPLER: LazyLock<Mutex<Sampler>> = LazyLock::new(|| Mutex::new(Sampler::new(Instant::now())));
+    SAMPLER.lock().poll(&ACTIVITY, Instant::now())
+}
+
+/// Observes the disk on a clock that stands still while this process is paused, which also halts its operations.
+struct Sampler {
+    observer: Observer,
+    /// The [`Watcher`] keeps this wait whenever there is an operation or a fault to time.
+    wait: Wait,
+    paused: Duration,
+}
+
+impl Sampler {
+    fn new(now: Instant) -> Sampler {
+        Sampler { observer: Observer::new(now), wait: Wait::new(now, now), paused: Duration::ZERO }
+    }
+
+    fn poll(&mut self, activity: &Activity, now: Instant) -> DiskHealth {
+        self.paused += self.wait.pause(now);
+        self.wait = Wait::new(now, now + CHECK_INTERVAL);
+        self.observer.poll(activity, now - self.paused)
+    }
 }
 
 #[cfg(test)]
@@ -159,6 +180,16 @@ mod tests {
         ACTIVITY.run(|| ());
 
         await_checks(&checks, 2);
+    }
+
+    #[test]
+    fn a_pause_of_the_process_is_not_a_stall_of_the_disk() {
+        let activity = Activity::new();
+        let start = Instant::now();
+        let mut sampler = Sampler::new(start);
+        let stalled_ms = |ms| sampler.poll(&activity, start + Duration::from_millis(ms)).stalled.as_millis();
+
+        assert_eq!(activity.run(|| [0, 100, 60_000, 60_100].map(stalled_ms)), [0, 100, 350, 450]);
     }
 
     #[test]

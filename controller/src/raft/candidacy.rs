@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use remoting::pauses::Wait;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -68,6 +69,7 @@ impl Observer<'_> {
 
     async fn check(&mut self) {
         let limit = self.node.network.timing.lock().check_timeout(Instant::now());
+        let wait = Wait::new(self.checked_at, self.checked_at + limit);
         if let Ok(Err(_stopped)) = timeout(limit, self.metrics.changed()).await {
             std::future::pending::<()>().await;
         }
@@ -77,6 +79,7 @@ impl Observer<'_> {
         let majority = self.node.majority_contact(&metrics, now);
 
         let mut timing = self.node.network.timing.lock();
+        timing.on_wake(wait, now);
         timing.on_gap(std::mem::replace(&mut self.checked_at, now), now);
         timing.on_term(metrics.current_term, now);
         if let Some(at) = majority.filter(|_| metrics.state.is_leader()) {

@@ -7,6 +7,8 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use remoting::pauses::Wait;
+
 /// Upper limit for every adapted timeout. A gap that is longer counts as an outage, and is ignored.
 pub(super) const MAX_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader counts as alive after its last contact. Also openraft's `election_timeout_max`.
@@ -32,6 +34,8 @@ pub(super) struct Timing {
     term_began: Instant,
     /// The last contact in this term.
     contact: Option<Instant>,
+    /// [`Timing::quiet_since`], moved forward by the pauses of this process.
+    waiting_since: Instant,
     /// The number of terms that have begun since the last contact.
     elections: u32,
     gaps: VecDeque<Gap>,
@@ -45,7 +49,14 @@ struct Gap {
 
 impl Timing {
     pub fn new(now: Instant) -> Timing {
-        Timing { term: 0, term_began: now, contact: None, elections: 0, gaps: VecDeque::new() }
+        Timing {
+            term: 0,
+            term_began: now,
+            contact: None,
+            waiting_since: now,
+            elections: 0,
+            gaps: VecDeque::new(),
+        }
     }
 
     /// Records the node's current term.
@@ -54,6 +65,7 @@ impl Timing {
             self.term = term;
             self.term_began = now;
             self.contact = None;
+            self.waiting_since = now;
             self.elections = self.elections.saturating_add(1);
         }
     }
@@ -68,7 +80,16 @@ impl Timing {
         if let Some(before) = self.contact.replace(at) {
             self.on_gap(before, now);
         }
+        self.waiting_since = at;
         self.elections = 0;
+    }
+
+    /// Records the end of a wait between two checks. Followers that were paused together would otherwise agree that they
+    /// have no leader. Recurring pauses lengthen the timeouts instead.
+    pub fn on_wake(&mut self, wait: Wait, now: Instant) {
+        if self.least_timeout(now).is_zero() {
+            self.waiting_since = wait.discount(self.waiting_since, now);
+        }
     }
 
     /// Records a gap that ends now.
@@ -101,7 +122,7 @@ impl Timing {
 
     /// Returns whether a leader is alive or being elected, as far as this node knows.
     pub fn expects_leader(&self, now: Instant) -> bool {
-        now < self.quiet_since() + self.timeout(now)
+        now < self.waiting_since + self.timeout(now)
     }
 
     /// Returns whether this node should try to become the leader. The wait doubles with each failed election. `random`
@@ -114,7 +135,7 @@ impl Timing {
                 doubled.min(MAX_TIMEOUT).mul_f64(1.0 + random / 2.0)
             }
         };
-        now >= self.quiet_since() + wait
+        now >= self.waiting_since + wait
     }
 
     /// Returns how long the next check may wait if Raft reports nothing. A longer wait always ends before an election
@@ -166,6 +187,19 @@ mod tests {
 
             let expects = |after| timing.expects_leader(now + ms(after));
             assert_eq!([expects(wait - 1), expects(wait)], [true, false], "{gaps:?}");
+        }
+    }
+
+    #[test]
+    fn a_follower_that_was_paused_waits_for_its_leader_unless_pauses_recur() {
+        for (gaps, is_due_at_once) in [(&[][..], false), (&[1_000; RECURRENCES], true)] {
+            let (mut timing, contact) = after_gaps(gaps);
+            let resumed = contact + ms(5_000);
+            timing.on_wake(Wait::new(contact, contact + TICK_TIMEOUT), resumed);
+
+            assert_eq!(timing.is_election_due(0.0, resumed), is_due_at_once, "{gaps:?}");
+            assert_eq!(timing.expects_leader(resumed), !is_due_at_once, "{gaps:?}");
+            assert!(timing.is_election_due(0.0, resumed + LEADER_TIMEOUT), "{gaps:?}");
         }
     }
 

@@ -20,6 +20,7 @@
 //! - [`networks`]: the networks that are allowed to send a PROXY header
 //! - `handshake`: the PROXY header and the TLS handshake, before the first frame
 //! - [`ticks`]: lets the periodic checks of a process share their wake-ups
+//! - [`pauses`]: keeps a pause of this process out of the timeouts for its peers
 //! - `clock`: [`now_ms`], for the timestamps in requests
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -41,6 +42,7 @@ mod memory;
 pub mod networks;
 mod open_files;
 mod parts;
+pub mod pauses;
 pub mod port_limit;
 mod read_buffer;
 pub mod resolver;

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
+use remoting::pauses::Wait;
 use remoting::{ticks, wake_chain};
 use store::ReadError;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -135,7 +136,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
             self.hello = Some(hello.ok_or(DisconnectReason::OtherEpoch)?);
         }
 
-        let timer = sleep_until(self.next_deadline().into());
+        let mut wait = self.next_wait();
+        let timer = sleep_until(wait.due().into());
         tokio::pin!(timer);
         loop {
             // Subscribe before reading the log's end, or an append in between would be missed.
@@ -150,6 +152,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
                 Event::Released => self.out.throttled_until = None,
                 Event::Appended => {}
                 Event::Timer => {
+                    self.last_report = wait.discount(self.last_report, now());
                     let idle_timeout = master.config.housekeeping;
                     if now() >= self.last_report + idle_timeout {
                         return Err(DisconnectReason::TimedOut(idle_timeout));
@@ -166,7 +169,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
                     self.refresh_confirmed();
                     self.heartbeat_if_due();
                     // Reset only here, not on every frame. Waking up too early is harmless.
-                    timer.as_mut().reset(self.next_deadline().into());
+                    wait = self.next_wait();
+                    timer.as_mut().reset(wait.due().into());
                 }
             }
         }
@@ -345,10 +349,10 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> 
         }
     }
 
-    fn next_deadline(&self) -> Instant {
+    fn next_wait(&self) -> Wait {
         let housekeeping = self.master.config.housekeeping;
         let idle_since = if self.out.is_idle() && self.next.is_some() { self.last_written } else { now() };
-        self.heartbeat_after(idle_since).min(self.last_report + housekeeping)
+        Wait::new(now(), self.heartbeat_after(idle_since).min(self.last_report + housekeeping))
     }
 }
 
@@ -714,5 +718,18 @@ mod tests {
             }
         }
         assert_eq!(now(), begun);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_the_master_does_not_count_as_silence_of_the_slave() {
+        let mut rig = fixture(TestStore::new(4096), MasterConfig::default(), 4096);
+        rig.report(0).await;
+        rig.peer.read_exact(&mut [0; HEADER_LEN]).await.unwrap();
+
+        tokio::time::advance(Duration::from_secs(60)).await;
+        let resumed = now();
+
+        assert!(matches!(rig.connection.await.unwrap(), DisconnectReason::TimedOut(_)));
+        assert_eq!((now() - resumed).as_secs(), 19);
     }
 }

@@ -5,6 +5,7 @@ use std::io;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
+use remoting::pauses::Wait;
 use store::AppendLogError;
 use tls::Socket;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -215,7 +216,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             self.log.request_flush(self.log.end());
         }
 
-        let timer = sleep_until(self.next_deadline().into());
+        let mut wait = self.next_wait();
+        let timer = sleep_until(wait.due().into());
         tokio::pin!(timer);
         loop {
             let report = self.report();
@@ -232,17 +234,20 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
                     if self.log.end() == end
                         && self.reports.repeat_early(self.config.heartbeat, self.last_contact)
                     {
+                        wait = self.next_wait();
                         // `reset` would leave the old deadline in Tokio's timer, which would still wake the thread.
-                        timer.set(sleep_until(self.next_deadline().into()));
+                        timer.set(sleep_until(wait.due().into()));
                     }
                 }
                 Event::Flushed => {}
                 Event::Timer => {
+                    self.last_contact = wait.discount(self.last_contact, now());
                     if now() >= self.last_contact + self.config.housekeeping {
                         return Err(FollowError::TimedOut(self.config.housekeeping));
                     }
                     // Reset only here, not on every read. Waking up too early is harmless.
-                    timer.as_mut().reset(self.next_deadline().into());
+                    wait = self.next_wait();
+                    timer.as_mut().reset(wait.due().into());
                 }
             }
         }
@@ -313,9 +318,9 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         (flushed >= end || !self.reports.is_first()).then(|| flushed.min(end))
     }
 
-    fn next_deadline(&self) -> Instant {
+    fn next_wait(&self) -> Wait {
         let idle_deadline = self.last_contact + self.config.housekeeping;
-        idle_deadline.min(self.reports.next(self.config.heartbeat, now()))
+        Wait::new(now(), idle_deadline.min(self.reports.next(self.config.heartbeat, now())))
     }
 }
 
@@ -448,6 +453,18 @@ mod tests {
         assert_eq!(ended.to_string(), "follow: the master sent nothing for 20s (haHousekeepingInterval)");
         assert_eq!(now() - begun, Duration::from_secs(27));
         assert!(!rig.progress.state(now()).connected);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_the_slave_does_not_count_as_silence_of_the_master() {
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
+        rig.report().await;
+
+        tokio::time::advance(Duration::from_secs(60)).await;
+        let resumed = now();
+
+        assert!(matches!(rig.connection.await.unwrap(), FollowError::TimedOut(_)));
+        assert_eq!((now() - resumed).as_secs(), 19);
     }
 
     #[tokio::test(start_paused = true)]

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use protocol::bodies::failover::{Assignment, GroupState, MemberId, Policy};
+use remoting::pauses::Wait;
 use store::Epoch;
 
 use crate::sync_state::SyncState;
@@ -28,6 +29,8 @@ pub struct SyncSet {
     master: MemberId,
     epoch: Epoch,
     began: Instant,
+    /// The wait for the next [`SyncSet::on_tick`].
+    tick: Wait,
     /// The set is empty until the first assignment from the controllers.
     group: GroupState,
     policy: Policy,
@@ -37,7 +40,7 @@ pub struct SyncSet {
     /// Members whose addition was requested at the current version. Only a new version clears this, because an older
     /// request may still be in flight after a response.
     pending_additions: BTreeSet<MemberId>,
-    /// Members that are about to stop or cannot write to their store.
+    /// Members that are about to stop or whose disk fails.
     unfit: BTreeSet<MemberId>,
     slaves: BTreeMap<MemberId, Slave>,
     own: LocalOffsets,
@@ -108,6 +111,7 @@ impl SyncSet {
             master,
             epoch,
             began: now,
+            tick: Wait::new(now, now),
             group: GroupState::default(),
             policy: Policy::default(),
             lease_until: None,
@@ -162,7 +166,7 @@ impl SyncSet {
         self.policy.stop_without_lease || (self.group.set.len() == 1 && self.policy.replicas > 1)
     }
 
-    /// Marks the members that are about to stop or cannot write, so that they leave the set before they delay
+    /// Marks the members that are about to stop or whose disk fails, so that they leave the set before they delay
     /// acknowledgements.
     pub fn on_unfit(&mut self, members: &BTreeSet<MemberId>) {
         self.unfit = members.iter().copied().filter(|member| *member != self.master).collect();
@@ -230,6 +234,8 @@ impl SyncSet {
     /// Checks which slaves outside the set have kept up long enough to join. Call several times a second, except
     /// before [`SyncSet::settled_until`].
     pub fn on_tick(&mut self, now: Instant) {
+        self.discount_pause(now);
+
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
         let is_needed = healthy < self.policy.min_in_sync;
         let timeout = self.report_timeout();
@@ -250,6 +256,8 @@ impl SyncSet {
                 slave.near_since = None;
             }
         }
+
+        self.tick = Wait::new(now, self.settled_until(now).unwrap_or(now));
     }
 
     /// Returns a time before which the master stays writable and wants no change of the set, whatever is appended or
@@ -322,6 +330,7 @@ impl SyncSet {
     /// Returns the change to request from the controllers, if any. Added members count for confirmation from this call
     /// on.
     pub fn propose_change(&mut self, now: Instant) -> Option<SetChange> {
+        self.discount_pause(now);
         let change = self.decide_change(now)?;
         self.pending_additions.extend(change.set.difference(&self.group.set));
         Some(change)
@@ -334,6 +343,20 @@ impl SyncSet {
         let mut fit: Vec<_> = eligible.filter(|m| *m != self.master && self.keeps_up(*m, now)).collect();
         fit.sort_by_key(|member| std::cmp::Reverse(self.connected(*member).map(|slave| slave.sync.acked())));
         fit
+    }
+
+    /// A tick that is overdue shows that this process has not run. Its slaves could neither receive nor be heard then.
+    fn discount_pause(&mut self, now: Instant) {
+        if self.tick.pause(now).is_zero() {
+            return;
+        }
+
+        let wait = std::mem::replace(&mut self.tick, Wait::new(now, now));
+        self.began = wait.discount(self.began, now);
+        for slave in self.slaves.values_mut() {
+            slave.last_report = wait.discount(slave.last_report, now);
+            slave.sync.discount(wait, now);
+        }
     }
 
     fn check_quorum(&self, now: Instant) -> Result<(), Stalled> {
@@ -436,8 +459,12 @@ mod tests {
         }
 
         fn proposal_after(&mut self, ms: u64) -> Option<Vec<MemberId>> {
-            self.now += Duration::from_millis(ms);
+            let end = self.now + Duration::from_millis(ms);
             self.set.on_tick(self.now);
+            while self.now < end {
+                self.now = end.min(self.now + Duration::from_millis(50));
+                self.set.on_tick(self.now);
+            }
             self.set.propose_change(self.now).map(|change| change.set.into_iter().collect())
         }
     }
@@ -454,7 +481,7 @@ mod tests {
     fn a_settled_set_stays_writable_until_a_slave_can_be_late_or_silent() {
         for (silent_ms, settled_ms) in [(0, 1_000), (2_000, 1_000), (2_700, 300)] {
             let mut scenario = settled();
-            scenario.now += Duration::from_millis(silent_ms);
+            scenario.proposal_after(silent_ms);
             let until = scenario.set.settled_until(scenario.now).unwrap();
             assert_eq!(until - scenario.now, Duration::from_millis(settled_ms));
 
@@ -530,6 +557,25 @@ mod tests {
         scenario.assign(2, &[0]);
         scenario.set.on_report(1, 200, scenario.now);
         assert_eq!((scenario.proposal_after(0), scenario.proposal_after(1_000)), (None, Some(vec![0, 1])));
+    }
+
+    #[test]
+    fn a_pause_of_the_master_does_not_count_against_its_slaves() {
+        for has_ticked in [false, true] {
+            let mut scenario = settled();
+            scenario.proposal_after(0);
+            scenario.confirmed(200);
+
+            scenario.now += Duration::from_secs(5);
+            if has_ticked {
+                scenario.set.on_tick(scenario.now);
+            }
+            assert_eq!(scenario.set.propose_change(scenario.now), None);
+            assert_eq!(scenario.set.check_writable(scenario.now), Ok(()));
+
+            scenario.set.on_report(1, 200, scenario.now);
+            assert_eq!(scenario.proposal_after(1_000), Some(vec![0, 1]));
+        }
     }
 
     #[test]

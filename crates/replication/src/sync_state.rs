@@ -3,6 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use remoting::pauses::Wait;
+
 /// A slave's progress through a growing log.
 ///
 /// Time lag is measured with a target: the log's end at some instant. A slave that reaches the target was caught up as
@@ -73,6 +75,14 @@ impl SyncState {
         {
             self.caught_up_at = Some(target.at);
             self.target = (self.acked < self.seen.offset).then_some(self.seen);
+        }
+    }
+
+    /// Takes a pause of this process out of the time lag.
+    pub fn discount(&mut self, wait: Wait, now: Instant) {
+        let optional = [self.target.as_mut().map(|target| &mut target.at), self.caught_up_at.as_mut()];
+        for at in optional.into_iter().flatten().chain([&mut self.seen.at, &mut self.connected_at]) {
+            *at = wait.discount(*at, now);
         }
     }
 

@@ -272,6 +272,18 @@ fn heartbeat_resets_the_timeout() {
 }
 
 #[test]
+fn a_pause_of_the_name_server_does_not_count_towards_the_timeout() {
+    let start = Instant::now();
+    let at = |seconds| start + Duration::from_secs(seconds);
+    let mut routes = Routes::default();
+    routes.register(broker("a", 0, "a0:1"), &PLAIN, start).unwrap();
+
+    routes.discount(remoting::pauses::Wait::new(at(20), at(25)), at(600));
+
+    assert_eq!([600, 699, 700].map(|seconds| routes.expire(&PLAIN, at(seconds)).len()), [0, 0, 1]);
+}
+
+#[test]
 fn closed_connection_removes_the_brokers_last_registered_on_it() {
     let shared = ConnectionId(7);
     let on = |connection, registration| Registration { connection, ..registration };

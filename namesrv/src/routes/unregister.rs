@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use protocol::bodies::route::BrokerData;
+use remoting::pauses::Wait;
 
 use super::{BrokerAddress, ConnectionId, MinBrokerIdChange, Routes, Rules, has_no_master};
 
@@ -82,6 +83,11 @@ impl Routes {
     /// Removes every broker that registered on a connection that has closed.
     pub fn connection_closed(&mut self, connection: ConnectionId, rules: &Rules) -> Vec<RemovedBroker> {
         self.remove_where(rules, |live| live.connection == connection)
+    }
+
+    /// Takes a pause of this process out of the brokers' silence.
+    pub fn discount(&mut self, wait: Wait, now: Instant) {
+        self.live.values_mut().for_each(|live| live.last_seen = wait.discount(live.last_seen, now));
     }
 
     /// Removes every broker whose heartbeat has timed out, and ends the wait for overdue elections.

@@ -11,9 +11,10 @@ use protocol::frame::ExtWriter;
 use protocol::header::Serialization;
 use protocol::requests::{EncodeExt, Fields};
 use protocol::signature::CHARGED_TO;
+use remoting::pauses::Wait;
 use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::{OwnedMutexGuard, watch};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::liveness::{CHECK_INTERVAL, Health, Liveness, MAX_SILENCE};
 use crate::budget::Budget;
@@ -200,8 +201,15 @@ impl Server {
             self.exchange(&self.others, client, None, request, deadline).await
         });
 
-        while timeout(MAX_SILENCE - CHECK_INTERVAL, &mut exchange).await.is_err() {
-            if !self.has_responded.swap(false, Relaxed) {
+        loop {
+            let began = Instant::now().into_std();
+            let wait = Wait::new(began, began + MAX_SILENCE - CHECK_INTERVAL);
+            if timeout_at(wait.due().into(), &mut exchange).await.is_ok() {
+                return;
+            }
+
+            let was_paused = !wait.pause(Instant::now().into_std()).is_zero();
+            if !self.has_responded.swap(false, Relaxed) && !was_paused {
                 self.update(|liveness| _ = liveness.silent_since.get_or_insert_with(Instant::now));
                 on_silent();
             }
