@@ -77,6 +77,7 @@ async fn switch_over(
         }
 
         let target = election::switchover_target(liveness, view, to)?;
+        election::check_room(liveness, view, target)?;
         liveness.request_switchover(view, target);
         controller.notify(liveness, view.group);
         Ok(Some((view.group.state.epoch, master, target)))

@@ -65,13 +65,15 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     }
     let Some(cause) = master_fault(liveness, view) else {
         liveness.master_fault = None;
+        if let Some(to) = relief(liveness, view).filter(|_| liveness.switchover(view).is_none()) {
+            liveness.request_switchover(view, to);
+        }
         return Decision::Keep;
     };
 
     let master = view.group.master().and_then(|master| liveness.alive(view, master));
     let may_hand_over =
         cause == Cause::MasterUnfit && master.is_some_and(|heartbeat| heartbeat.unfit && !heartbeat.failing);
-    let is_full = master.is_some_and(|heartbeat| heartbeat.full);
     let Some(since_ms) = fault_detected_at(liveness, view) else {
         liveness.master_fault = Some((epoch, now_ms));
         if may_hand_over && let Ok(to) = switchover_target(liveness, view, None) {
@@ -84,14 +86,11 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         let last = liveness.last_heartbeat(view.group, *member);
         last.is_some_and(|last| last.at_ms > since_ms || last.heartbeat.master_lost == Some(epoch))
     };
-    // Do not replace one full disk with another. Otherwise a full member is eligible, because a group without a master
-    // never frees space.
-    let eligible =
-        eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit || (heartbeat.full && !is_full));
+    let eligible = eligible_successors(liveness, view);
 
     let due_ms = match cause {
         _ if may_hand_over => since_ms + HAND_OVER_MS,
-        // The damage may still be repaired.
+        // The damage may still be repaired, or the epoch may still begin.
         Cause::MasterUnfit if master.is_some_and(|heartbeat| !heartbeat.unfit) => {
             since_ms + view.policy.election_timeout_ms
         }
@@ -112,19 +111,14 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         Err(why) => Decision::Blocked(why),
         Ok(_) if now_ms < due_ms => Decision::Soon,
         Ok(winner) => {
-            let set = next_sync_set(liveness, view, winner, eligible);
+            let set = next_sync_set(view, winner, eligible);
             Decision::Elect(elect(liveness, view, winner, set, cause))
         }
     }
 }
 
 /// Returns the sync state set with which the winner of a failover starts its epoch.
-fn next_sync_set(
-    liveness: &Liveness,
-    view: View<'_>,
-    winner: MemberId,
-    eligible: BTreeSet<MemberId>,
-) -> BTreeSet<MemberId> {
+fn next_sync_set(view: View<'_>, winner: MemberId, eligible: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
     // The members of the sync state set lack some of the winner's messages, so none of them may succeed it before
     // catching up.
     if !view.group.state.set.contains(&winner) {
@@ -132,19 +126,50 @@ fn next_sync_set(
     }
 
     let mut set = eligible;
-    set.retain(|member| fit(liveness, view, *member).is_some());
     set.insert(winner);
     pad_to_min_in_sync(view, set)
 }
 
 /// Returns the members that the master could hand over to, best first.
 pub fn successors(liveness: &Liveness, view: View<'_>) -> Vec<MemberId> {
-    let mut members = Vec::from_iter(eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit));
+    let mut members = Vec::from_iter(eligible_successors(liveness, view));
     members.retain(|member| is_known_complete(liveness, view, *member));
     members.sort_by_key(|member| {
         Reverse(liveness.alive(view, *member).map(|heartbeat| (rank(heartbeat), heartbeat.log)))
     });
     members
+}
+
+/// Returns the best successor whose disk is below every threshold of retention.
+pub fn successor_with_room(liveness: &Liveness, view: View<'_>) -> Option<MemberId> {
+    let has_room =
+        |member: &MemberId| liveness.alive(view, *member).is_some_and(|heartbeat| heartbeat.has_room);
+    successors(liveness, view).into_iter().find(has_room)
+}
+
+/// Returns the member that should take over because the master's disk is full. One that is merely not full yet does not
+/// count: replicas have the same log, so it would be full next, and the role would circle.
+fn relief(liveness: &Liveness, view: View<'_>) -> Option<MemberId> {
+    liveness.alive(view, view.group.master()?).filter(|master| master.full)?;
+    successor_with_room(liveness, view)
+}
+
+/// Checks that a switchover on command would not be reversed for lack of space.
+///
+/// # Errors
+/// A message that explains why it would.
+pub fn check_room(liveness: &Liveness, view: View<'_>, to: MemberId) -> Result<(), String> {
+    let heartbeat = |member| liveness.alive(view, member);
+    let master =
+        view.group.master().filter(|master| heartbeat(*master).is_some_and(|master| master.has_room));
+
+    match master.or_else(|| successor_with_room(liveness, view)) {
+        Some(other) if heartbeat(to).is_some_and(|target| target.full) => Err(format!(
+            "the disk of member {to} of {} is full, and member {other} has room; free space first",
+            view.group.name
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Picks a winner when every candidate has restarted or had an unclean shutdown. One disk may have lost messages
@@ -203,11 +228,14 @@ fn lacks_confirmed(liveness: &Liveness, view: View<'_>, member: MemberId) -> boo
     })
 }
 
-/// Returns the latest time at which a slave that reports the master as lost was in contact with it.
+/// Returns the latest time at which a slave that reports the master as lost was in contact with it. A slave that was
+/// silent itself may not have run, so its report covers only the time since then.
 fn last_contact_ms(liveness: &Liveness, view: View<'_>) -> u64 {
     let latest = view.group.members.keys().filter_map(|member| liveness.last_heartbeat(view.group, *member));
     let reporters = latest.filter(|last| last.heartbeat.master_lost == Some(view.group.state.epoch));
-    reporters.map(|last| last.at_ms.saturating_sub(last.heartbeat.master_silent_ms)).max().unwrap_or(u64::MAX)
+    let contacts =
+        reporters.map(|last| last.at_ms.saturating_sub(last.heartbeat.master_silent_ms).max(last.resumed_ms));
+    contacts.max().unwrap_or(u64::MAX)
 }
 
 /// Returns the member that the master should hand over to: `to` if given, otherwise the best candidate.
@@ -254,8 +282,8 @@ pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Res
     }
 
     let to = switchover_target(liveness, view, Some(*to))?;
-    let mut set = eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit);
-    set.extend(fit(liveness, view, from.member).map(|_| from.member));
+    let mut set = eligible_successors(liveness, view);
+    set.extend(electable(liveness, view, from.member).map(|_| from.member));
     Ok(elect(liveness, view, to, pad_to_min_in_sync(view, set), Cause::Switchover))
 }
 
@@ -333,8 +361,10 @@ fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
         // A master also closes its connection when a slow controller does not respond in time.
         return (reporters > 0 && liveness.delay_ms == 0).then_some(Cause::MasterEnded);
     };
-    // Slaves that need a damaged range can never catch up.
-    if heartbeat.unfit || (heartbeat.damaged && heartbeat.writable != Some(epoch)) {
+    // Slaves that need a damaged range can never catch up. A master without the space to begin its epoch cannot hand
+    // over.
+    let is_hindered = || heartbeat.damaged || relief(liveness, view).is_some();
+    if heartbeat.unfit || (heartbeat.writable != Some(epoch) && is_hindered()) {
         return Some(Cause::MasterUnfit);
     }
 
@@ -356,12 +386,8 @@ fn fault_detected_at(liveness: &Liveness, view: View<'_>) -> Option<u64> {
     liveness.master_fault.filter(|(epoch, _)| *epoch == view.group.state.epoch).map(|(_, since_ms)| since_ms)
 }
 
-fn fit<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Option<&'a Heartbeat> {
-    liveness.alive(view, member).filter(|heartbeat| !heartbeat.unfit)
-}
-
 fn electable<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Option<&'a Heartbeat> {
-    liveness.alive(view, member).filter(|heartbeat| !heartbeat.unfit || heartbeat.full)
+    liveness.alive(view, member).filter(|heartbeat| !heartbeat.unfit)
 }
 
 /// Returns whether a member is known to have every acknowledged message, even if its disk lost data before the process
@@ -370,15 +396,11 @@ fn is_known_complete(liveness: &Liveness, view: View<'_>, member: MemberId) -> b
     view.group.is_complete(member) && liveness.alive(view, member).is_some_and(|own| !own.restarted)
 }
 
-/// Returns the live members of the sync state set that pass `is_eligible`, including those with an unclean shutdown,
-/// but not the current master process.
-fn eligible_successors(
-    liveness: &Liveness,
-    view: View<'_>,
-    is_eligible: impl Fn(&Heartbeat) -> bool,
-) -> BTreeSet<MemberId> {
+/// Returns the electable members of the sync state set, including those with an unclean shutdown, but not the current
+/// master process.
+fn eligible_successors(liveness: &Liveness, view: View<'_>) -> BTreeSet<MemberId> {
     let others = view.group.state.set.iter().copied().filter(|member| Some(*member) != view.group.master());
-    others.filter(|member| liveness.alive(view, *member).is_some_and(&is_eligible)).collect()
+    others.filter(|member| electable(liveness, view, *member).is_some()).collect()
 }
 
 /// Ranks a candidate; higher is better. In order of priority: its disk is not full, it has the oldest messages, and it

@@ -12,6 +12,8 @@ use crate::state::{Command, Group};
 pub const LEASE_QUORUM_MS: u64 = 500;
 /// How long a switchover request stays active.
 pub const SWITCHOVER_MS: u64 = 4_000;
+/// A member whose heartbeats are further apart may have been paused. It is three default intervals.
+const MAX_HEARTBEAT_GAP_MS: u64 = 1_500;
 /// Clocks that differ by at most this much are considered to agree.
 const MAX_CLOCK_SKEW_MS: u64 = 30_000;
 
@@ -64,6 +66,8 @@ pub struct LastHeartbeat {
     pub at_ms: u64,
     /// When the first heartbeat of this incarnation arrived.
     pub since_ms: u64,
+    /// When its heartbeats last resumed after a gap, in which it or this controller may have been paused; 0 if never.
+    pub resumed_ms: u64,
     /// The connection it arrived on, or `None` once that is closed.
     pub connection: Option<u64>,
 }
@@ -82,14 +86,20 @@ impl Liveness {
     }
 
     /// Records a heartbeat from a member's latest incarnation.
-    pub fn on_heartbeat(&mut self, heartbeat: Heartbeat, connection: u64, now: Now) {
+    pub fn on_heartbeat(&mut self, mut heartbeat: Heartbeat, connection: u64, now: Now) {
+        // A broker of 0.3 reports a full disk as unfit too.
+        heartbeat.unfit &= !heartbeat.full;
         self.confirmed = self.confirmed.max(heartbeat.writable.map(|epoch| (epoch, heartbeat.confirmed)));
         let before =
             self.heartbeats.get(&heartbeat.from.member).filter(|last| last.heartbeat.from == heartbeat.from);
         let since_ms = before.map_or(now.ms, |last| last.since_ms);
+        let resumed_ms = before.map_or(0, |last| {
+            if now.ms > last.at_ms + MAX_HEARTBEAT_GAP_MS { now.ms } else { last.resumed_ms }
+        });
+
         self.heartbeats.insert(
             heartbeat.from.member,
-            LastHeartbeat { heartbeat, at_ms: now.ms, since_ms, connection: Some(connection) },
+            LastHeartbeat { heartbeat, at_ms: now.ms, since_ms, resumed_ms, connection: Some(connection) },
         );
     }
 
@@ -193,10 +203,7 @@ impl Liveness {
             lease,
             switchover,
             unfit,
-            successor_has_room: successors
-                .iter()
-                .filter_map(|id| self.alive(view, *id))
-                .any(|heartbeat| heartbeat.has_room),
+            successor_has_room: is_master && election::successor_with_room(self, view).is_some(),
             successors,
             possible_loss: is_master && election.is_some_and(|election| election.possible_loss),
             peer_ha_addresses: others

@@ -80,8 +80,8 @@ impl Controllers {
             Request::Heartbeat(mut beat) => {
                 match env.mutant {
                     Some(Mutant::TrustsARestartedLog) => beat.restarted = false,
-                    Some(Mutant::HidesAHangingDisk) => (beat.unfit, beat.failing) = (beat.full, false),
-                    Some(Mutant::FullDisksCannotLead) => beat.full = false,
+                    Some(Mutant::HidesAHangingDisk) => (beat.unfit, beat.failing) = (false, false),
+                    Some(Mutant::FullDisksCannotLead) => beat.unfit |= std::mem::take(&mut beat.full),
                     Some(Mutant::TrustsTheControllersClock) => beat.wall_ms = env.wall_ms(CONTROLLERS),
                     _ => {}
                 }

@@ -108,7 +108,7 @@ pub fn inject(world: &mut World) -> Checked {
             member.process.iter_mut().for_each(|process| process.report_now(env));
             member.idle_until = member.idle_until.max(until);
         }
-        Fault::FullDisk => member.process.iter_mut().for_each(|process| process.unfit_until = until),
+        Fault::FullDisk => member.process.iter_mut().for_each(|process| process.full_until = until),
         Fault::Isolation => cut_off(victim, env.members().chain([CONTROLLERS]), until, env),
         Fault::CutFromMembers => cut_off(victim, env.members(), until, env),
         Fault::CutFromControllers => cut_off(victim, [CONTROLLERS], until, env),

@@ -60,7 +60,7 @@ pub struct Process {
     has_news: bool,
     /// When it last received data from a master.
     last_contact: Option<Instant>,
-    pub unfit_until: u64,
+    pub full_until: u64,
     /// When its disk hangs: it neither appends nor flushes.
     pub hangs: Option<Range<u64>>,
     pub caught_up: bool,
@@ -184,7 +184,7 @@ impl Member {
             tracker: Tracker::default(),
             has_news: false,
             last_contact: None,
-            unfit_until: 0,
+            full_until: 0,
             hangs: None,
             caught_up: false,
             scrub: Scrub::default(),
@@ -249,11 +249,7 @@ impl Process {
         self.track_role(env);
 
         let writable = self.tracker.status().writable;
-        // Full slaves cannot join the set. A master below the minimum still serves the consumers, which frees space too.
-        let is_short =
-            self.assignment().is_some_and(|known| known.group.set.len() < known.policy.min_in_sync);
-        let serving = writable.or(self.master().filter(|_| is_short).map(|master| master.set.epoch()));
-        env.full_after_epoch.take_if(|epoch| serving > Some(*epoch));
+        env.full_after_epoch.take_if(|epoch| writable > Some(*epoch));
         if writable.is_some() && env.producing {
             let longest = if env.random.one_in(8) { 1_500 } else { 50 };
             let delay = env.random_below(longest);
@@ -391,7 +387,7 @@ impl Process {
     }
 
     fn condition(&self, env: &Env) -> Condition {
-        let is_full = env.now < self.unfit_until || env.full_after_epoch.is_some();
+        let is_full = env.now < self.full_until || env.full_after_epoch.is_some();
         Condition {
             status: self.tracker.status(),
             last_contact: self.last_contact,

@@ -1,9 +1,11 @@
 //! Tests slave failures, and which members may be elected afterwards.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use protocol::bodies::controller_status::ControllerCommand;
+use testkit::campaign::size;
 use tests::group::{NAME, Setup, master_of};
+use tests::relay::Direction;
 
 use crate::failover::fault::Fault::*;
 use crate::failover::run::{Run, survives};
@@ -45,5 +47,32 @@ fn member_outside_the_sync_state_set_is_never_elected() {
     let unclean = group.quorum.order(&ControllerCommand::ElectUnclean { group: NAME.to_owned(), member: 1 });
     assert!(unclean.is_err(), "uncleanElection is Never: {unclean:?}");
     group.broker(0).start();
+    run.verify();
+}
+
+#[test]
+fn slaves_that_were_paused_do_not_depose_their_master() {
+    let run = Run::start(&Setup::default());
+    let group = &run.group;
+    let master = run.settle();
+    let epoch = group.status().state.epoch;
+    let slaves = [group.next(master), group.next(group.next(master))].map(|slave| group.broker(slave));
+
+    for _ in 0..size(1, 20) {
+        // The controllers hear of the slaves before these hear of their master.
+        group.members[master].from_members.iter().for_each(|link| link.stall(Direction::ToClient));
+        slaves.iter().for_each(|slave| slave.suspend());
+        group.wait_for("both slaves to be silent for an election timeout", |status| {
+            !status.writable && status.members.iter().filter(|member| member.alive).count() == 1
+        });
+        slaves.iter().for_each(|slave| slave.resume());
+        group.wait_for("their heartbeats", |status| status.members.iter().all(|member| member.alive));
+        // Time for a wrong election, but far less than the election timeout.
+        std::thread::sleep(Duration::from_millis(500));
+        group.members[master].heal();
+
+        run.settle();
+        assert_eq!(group.status().state.epoch, epoch, "{:?}", group.status().last_failover);
+    }
     run.verify();
 }

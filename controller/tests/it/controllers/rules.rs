@@ -353,14 +353,68 @@ fn among_members_in_sync_the_one_that_can_store_and_read_everything_wins() {
     }
 }
 
+/// How a member reports a full disk. The second form is that of 0.3.0.
+const FULL: [fn(&mut Heartbeat); 2] =
+    [|beat| beat.full = true, |beat| (beat.unfit, beat.full) = (true, true)];
+
 #[test]
-fn full_member_is_elected_only_when_there_is_no_master() {
+fn when_all_disks_are_full_the_master_stays_and_every_slave_can_succeed_it() {
+    for full in FULL {
+        let mut scenario = Scenario::with_master(2);
+        (0..3).for_each(|member| scenario.beat(member, 100, full));
+        assert_eq!(scenario.outcome(), "Keep");
+        let Assignment { switchover, unfit, successors, .. } = scenario.assignment(0, 0);
+        assert_eq!((switchover, unfit, successors), (None, [].into(), vec![1, 2]));
+
+        scenario.liveness.on_close(0);
+        for slave in 1..3 {
+            scenario.beat(slave, 100, |beat| {
+                full(beat);
+                beat.master_lost = Some(1);
+            });
+        }
+        assert_eq!(scenario.outcome(), "1 of {1, 2} MasterEnded");
+    }
+}
+
+#[test]
+fn a_full_master_is_asked_to_hand_over_only_to_a_member_with_room() {
+    for (full, has_room) in FULL.into_iter().flat_map(|full| [(full, false), (full, true)]) {
+        let mut scenario = Scenario::with_master(2);
+        scenario.beat(0, 100, |beat| {
+            full(beat);
+            beat.writable = Some(1);
+        });
+        scenario.beat(1, 100, |_| {});
+        scenario.beat(2, 100, |beat| beat.has_room = has_room);
+
+        assert_eq!(scenario.outcome(), "Keep");
+        assert_eq!(scenario.assignment(0, 0).switchover, has_room.then_some(2));
+    }
+}
+
+#[test]
+fn a_switchover_to_a_full_member_is_rejected_while_another_has_room() {
+    for (with_room, is_allowed) in [(None, true), (Some(0), false), (Some(2), false)] {
+        let mut scenario = Scenario::with_master(2);
+        scenario.beat(1, 100, FULL[0]);
+        with_room.into_iter().for_each(|member| scenario.beat(member, 100, |beat| beat.has_room = true));
+
+        let checked = scenario.with(|liveness, view| election::check_room(liveness, view, 1));
+        assert_eq!(checked.is_ok(), is_allowed, "{with_room:?}");
+    }
+}
+
+#[test]
+fn a_full_master_that_cannot_begin_its_epoch_is_replaced_by_a_member_with_room() {
     let mut scenario = Scenario::with_master(2);
-    let full = |beat: &mut Heartbeat| (beat.unfit, beat.full, beat.master_lost) = (true, true, Some(1));
-    (0..3).for_each(|member| scenario.beat(member, 100, full));
-    assert_eq!(scenario.outcome(), "waiting for members 0, 1, 2");
-    scenario.liveness.on_close(0);
-    assert_eq!(scenario.outcome(), "1 of {0, 1} MasterEnded");
+    for expected in ["Soon", "2 of {1, 2} MasterUnfit"] {
+        scenario.beat(0, 100, FULL[0]);
+        scenario.beat(1, 100, FULL[0]);
+        scenario.beat(2, 100, |beat| beat.has_room = true);
+        assert_eq!(scenario.outcome(), expected);
+        scenario.ms += 3_000;
+    }
 }
 
 #[test]
@@ -433,5 +487,22 @@ fn slow_leader_replaces_a_silent_master_late_unless_a_slave_has_lost_it() {
             assert_eq!(outcome_after(1), "Soon");
         }
         assert_eq!(outcome_after(1), "1 of {1, 2} MasterSilent");
+    }
+}
+
+#[test]
+fn a_master_is_not_isolated_for_the_time_in_which_its_slaves_were_silent_themselves() {
+    let mut scenario = Scenario::with_master(2);
+    scenario.ms += 5_000;
+
+    for waited_ms in (0..=3_000).step_by(500) {
+        let lost =
+            |beat: &mut Heartbeat| (beat.master_lost, beat.master_silent_ms) = (Some(1), 5_000 + waited_ms);
+        scenario.beat(0, 100, |_| {});
+        (1..3).for_each(|slave| scenario.beat(slave, 100, lost));
+
+        let expected = if waited_ms < 3_000 { "Soon" } else { "1 of {1, 2} MasterIsolated" };
+        assert_eq!(scenario.outcome(), expected, "after {waited_ms} ms");
+        scenario.ms += 500;
     }
 }

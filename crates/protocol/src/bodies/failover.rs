@@ -73,9 +73,10 @@ pub struct Heartbeat {
     pub writable: Option<u64>,
     /// Time since the last data from the master in `master_lost`.
     pub master_silent_ms: u64,
-    /// The broker is stopping or cannot store messages, and must not be elected.
+    /// The broker is stopping or its disk fails, so it must not be elected.
     pub unfit: bool,
-    /// The broker is unfit only because its disk is full. It may be elected if there is no other candidate.
+    /// It rejects sends for lack of space, but replicates and can be elected. Never set by an unfit broker: 0.3 sets
+    /// both fields to mean only this.
     pub full: bool,
     /// It is unfit because its disk hangs or fails, and cannot hand over either.
     pub failing: bool,

@@ -121,7 +121,7 @@ pub struct Condition {
     pub is_caught_up: bool,
     /// The progress of a graceful shutdown.
     pub retirement: Retirement,
-    /// Its disk is too full for writes.
+    /// Its disk is too full for sends.
     pub is_full: bool,
     /// Its disk is below every threshold of retention.
     pub has_room: bool,
@@ -214,7 +214,7 @@ impl Exchange {
     /// Builds the heartbeat.
     pub fn heartbeat(&mut self, store: &Store, condition: &Condition, now: Instant) -> Step {
         let &Condition { status, is_full, is_failing, retirement, .. } = condition;
-        let is_stopping = retirement == Retirement::Done;
+        let is_unfit = is_failing || retirement == Retirement::Done;
         let silence = condition.last_contact.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         let history = history(store);
 
@@ -227,8 +227,8 @@ impl Exchange {
             master_lost: status.master_lost,
             master_silent_ms: silence.as_millis() as u64,
             writable: status.writable,
-            unfit: is_full || is_stopping || is_failing,
-            full: is_full && !is_stopping && !is_failing,
+            unfit: is_unfit,
+            full: is_full && !is_unfit,
             failing: is_failing,
             restarted: !condition.is_caught_up,
             ever_confirmed: history.position(store.ever_confirmed().min(history.end)),
