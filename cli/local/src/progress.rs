@@ -178,7 +178,7 @@ impl ProgressReporter {
     }
 }
 
-/// Reports a disk that blocks writes as a wait for an administrator. The planner has no step for it and lists it only
+/// Reports a full or nearly full disk as a wait for an administrator. The planner has no step for it and lists it only
 /// as a condition.
 fn full_disk(plan: &Plan) -> Option<Waiting> {
     const REASON: WaitReason = WaitReason::StoragePressure;

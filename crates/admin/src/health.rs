@@ -45,6 +45,8 @@ pub struct BrokerReport {
     pub disk_used_percent: Option<i64>,
     /// Whether the disk is so full that sends are rejected.
     pub disk_full: bool,
+    /// Whether the disk has reached `diskSpaceCleanForciblyRatio`. Java brokers do not report it.
+    pub disk_nearly_full: bool,
     /// Whether the broker is read-only. Java brokers do not report it.
     pub read_only: bool,
     /// Warnings, as in [`client::admin_status::AdminStatus`]. Java brokers report none.
@@ -103,6 +105,7 @@ impl BrokerReport {
                 Some(full) => full == "true",
                 None => used.is_some_and(|ratio| ratio >= DISK_FULL_RATIO),
             },
+            disk_nearly_full: stat("diskNearlyFull") == Some("true"),
             attention: Warning::from_stats(stats),
             read_only: permission.is_some_and(|permission| !perm::is_writeable(permission)),
             replication,
@@ -269,6 +272,10 @@ fn evaluate_group(
         status.problems.extend(problem);
     }
     for (member, row) in members.iter().zip(&mut rows) {
+        if let Some(problem) = nearly_full_disk(member) {
+            status.problems.push(of_broker(row, problem.clone()));
+            row.problem.get_or_insert(problem);
+        }
         for warning in member.report.iter().flat_map(|report| &report.attention).cloned() {
             if warning.is_advisory() {
                 status
@@ -284,6 +291,13 @@ fn evaluate_group(
     // All members of a group report the same storage warning.
     status.attention.dedup_by_key(|notice| notice.to_string());
     status.rows.append(&mut rows);
+}
+
+/// Returns the problem of a nearly full disk, except for a master that already rejects sends.
+fn nearly_full_disk(broker: &Observed) -> Option<BrokerProblem> {
+    let report = broker.report.as_ref().ok().filter(|report| report.disk_nearly_full)?;
+    let rejects_sends = report.disk_full && broker.id == MASTER_ID;
+    (!rejects_sends).then_some(BrokerProblem::DiskNearlyFull { used_percent: report.disk_used_percent? })
 }
 
 /// Returns a broker's replica number, also if only other brokers of its group respond. With a fixed master that is its
@@ -706,7 +720,11 @@ mod tests {
         };
         let good =
             || report(&[("diskFull", "false"), ("brokerPermission", "6"), ("commitLogDiskRatio", "0.95")]);
-        let full = || report(&[("diskFull", "true"), ("commitLogDiskRatio", "0.93")]);
+        let full =
+            || report(&[("diskFull", "true"), ("diskNearlyFull", "true"), ("commitLogDiskRatio", "0.93")]);
+        let nearly_full =
+            report(&[("diskFull", "false"), ("diskNearlyFull", "true"), ("commitLogDiskRatio", "0.88")]);
+        let remedy = "expand its volume, or let lagging consumer groups catch up";
         let java = || report(&[("commitLogDiskRatio", "0.9142")]);
         let read_only = || report(&[("diskFull", "false"), ("brokerPermission", "4")]);
         let is_full = |name: &str, percent: i32| {
@@ -714,6 +732,7 @@ mod tests {
         };
         let cases = [
             (vec![good(), read_only()], vec![]),
+            (vec![nearly_full], vec![format!("master 0 of a has a disk that is 88 % full: {remedy}")]),
             (vec![good(), full()], vec![is_full("b", 93)]),
             (vec![java(), full()], vec![is_full("a", 91), is_full("b", 93)]),
             (

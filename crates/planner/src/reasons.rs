@@ -122,6 +122,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ConnectionLimit",
             "TableNearLimit",
             "BrokerFault",
+            "StoragePressure",
             "ArchiveBehind",
             "ArchiveDamaged",
             "ArchiveKeyMissing",
@@ -968,11 +969,11 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "StoragePressure",
-        "A master's disk is so full that it rejects sends. In a broker's status message and in `gantry status`, the \
-         reason means that its disk reached `brokers.storage.diskFullPercent`, and that the oldest messages were \
-         deleted early to free space.",
-        "Raise `brokers.storage.size`, or shorten the retention (`brokers.storage.fileReservedTime`). Producers need \
-         no restart.",
+        "In `Degraded`, a broker's disk has reached `brokers.storage.diskFullPercent`. In `Available`, a master's \
+         disk is 5 points fuller, and it rejects sends. As a broker's warning, the reason means that it has deleted \
+         its oldest messages early to free space.",
+        "Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten the retention \
+         (`brokers.storage.fileReservedTime`). Producers need no restart.",
     ),
     entry(
         "StoreIdentityMismatch",

@@ -53,6 +53,10 @@ pub enum BrokerProblem {
     Unreachable(String),
     #[error("takes no messages: its disk is {}full", used_percent.map(|used| format!("{used} % ")).unwrap_or_default())]
     DiskFull { used_percent: Option<i64> },
+    #[error(
+        "has a disk that is {used_percent} % full: expand its volume, or let lagging consumer groups catch up"
+    )]
+    DiskNearlyFull { used_percent: i64 },
     #[error("is not in the sync state set")]
     NotInSyncStateSet,
     #[error("is not in sync: {} behind{}", format::bytes(*lag_bytes),

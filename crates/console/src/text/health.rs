@@ -57,6 +57,9 @@ impl Translate for BrokerProblem {
                 format!("无法写入消息：磁盘已满 {used} %")
             }
             BrokerProblem::DiskFull { used_percent: None } => "无法写入消息：磁盘已满".to_owned(),
+            BrokerProblem::DiskNearlyFull { used_percent } => {
+                format!("磁盘已用 {used_percent} %：请扩容存储卷，或让积压的消费者组追上进度")
+            }
             BrokerProblem::NotInSyncStateSet => "不在 SyncStateSet 中".to_owned(),
             BrokerProblem::Behind { lag_bytes, lag_ms } => {
                 let time = lag_ms.map(|ms| format!("，已持续 {}", format::time(ms))).unwrap_or_default();

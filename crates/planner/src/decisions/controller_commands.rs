@@ -5,6 +5,7 @@ use manifest::cluster::UncleanElection;
 
 use super::rollout;
 use crate::decisions::outcome::Outcome;
+use crate::decisions::writable::{DiskLevel, disk_level};
 use crate::desired::Desired;
 use crate::labels::{ELECT_UNCLEAN, SWITCHOVER};
 use crate::observed::switchover::Request;
@@ -33,6 +34,13 @@ pub(super) fn successors(desired: &Desired, group: &ObservedGroup) -> Vec<u32> {
         group.master() != GroupMaster::Member(*ordinal) && *ordinal < desired.replicas_per_group()
     };
     let mut successors: Vec<u32> = group.workload.ready().filter(is_candidate).collect();
+
+    // The controllers move the role from a full disk to one with room, and the two moves would alternate forever.
+    let level = |ordinal: u32| Some(disk_level(desired, &group.workload.pods.get(&ordinal)?.name)?.0);
+    if group.workload.ready().any(|ordinal| level(ordinal) == Some(DiskLevel::Normal)) {
+        successors.retain(|ordinal| level(*ordinal) != Some(DiskLevel::Full));
+    }
+
     successors.sort_by_key(|ordinal| is_cordoned(desired, group, *ordinal));
     successors
 }
@@ -128,8 +136,10 @@ fn decide_request(
             .into_iter()
             .find(|successor| request.to.is_none_or(|to| to == *successor));
         let successor = successor.ok_or_else(|| match request.to {
-            Some(to) => format!("{} is not an in-sync replica", desired.names.broker(index, to)),
-            None => format!("no other replica of broker group {index} is in sync"),
+            Some(to) => {
+                format!("{} is not an in-sync replica, or its disk is full", desired.names.broker(index, to))
+            }
+            None => format!("no other replica of broker group {index} is in sync and has room"),
         })?;
         return Ok(switchover(desired, index, master, successor, &format!("requested by {SWITCHOVER}")));
     }

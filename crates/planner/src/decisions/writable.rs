@@ -22,7 +22,28 @@ pub(crate) fn master(group: &GroupStatus) -> Option<&MemberStatus> {
 
 /// Returns the disk usage of a group's master, if it is high enough to reject messages.
 pub(crate) fn full_disk(desired: &Desired, group: &GroupStatus) -> Option<u32> {
-    let master = master(group)?;
-    let percent = desired.broker(&master.pod)?.disk_used_percent?;
-    (percent >= desired.effective.brokers.disk_full_percent + WRITE_STOP_MARGIN_PERCENT).then_some(percent)
+    let (level, percent) = disk_level(desired, &master(group)?.pod)?;
+    (level == DiskLevel::Full).then_some(percent)
+}
+
+/// How full a broker's disk is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DiskLevel {
+    /// Below `diskFullPercent`.
+    Normal,
+    /// At or above `diskFullPercent`.
+    NearlyFull,
+    /// As the master, it rejects sends.
+    Full,
+}
+
+/// Returns the level of a broker's disk with its usage in percent, if it has reported that.
+pub(crate) fn disk_level(desired: &Desired, pod: &str) -> Option<(DiskLevel, u32)> {
+    let percent = desired.broker(pod)?.disk_used_percent?;
+    let level = match percent.checked_sub(desired.effective.brokers.disk_full_percent) {
+        None => DiskLevel::Normal,
+        Some(above) if above < WRITE_STOP_MARGIN_PERCENT => DiskLevel::NearlyFull,
+        Some(_) => DiskLevel::Full,
+    };
+    Some((level, percent))
 }

@@ -15,6 +15,7 @@ mod archived;
 mod available;
 mod capacity;
 mod degraded;
+mod disks;
 mod pending;
 mod progressing;
 mod ready;

@@ -1822,7 +1822,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 75afaa5d94a48340
+    gantry.rs/intent-hash: 7c9fec5e757eabe0
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -1859,8 +1859,8 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: the disk of {{ $labels.pod }} is so full that it rejects sends
@@ -1874,8 +1874,8 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"

@@ -1203,7 +1203,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 900576f18e72e1ec
+    gantry.rs/intent-hash: ad84bb2a653ae29c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1240,8 +1240,8 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: the disk of {{ $labels.pod }} is so full that it rejects sends
@@ -1255,8 +1255,8 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"

@@ -1717,7 +1717,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 677eb2492fb8947d
+    gantry.rs/intent-hash: e25271bce088f2bd
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1754,8 +1754,8 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: the disk of {{ $labels.pod }} is so full that it rejects sends
@@ -1769,8 +1769,8 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"

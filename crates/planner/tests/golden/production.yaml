@@ -3327,7 +3327,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9e3030c39c95a27c
+    gantry.rs/intent-hash: 0a1dce7996b256e4
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3364,8 +3364,8 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: the disk of {{ $labels.pod }} is so full that it rejects sends
@@ -3379,8 +3379,8 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"

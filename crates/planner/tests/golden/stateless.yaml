@@ -2104,7 +2104,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6bae5894ff7526a6
+    gantry.rs/intent-hash: 1d6889da78cd1ace
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2141,8 +2141,8 @@ spec:
     - alert: GantryMessagesRefused
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: the disk of {{ $labels.pod }} is so full that it rejects sends
@@ -2156,8 +2156,8 @@ spec:
     - alert: GantryDiskNearlyFull
       annotations:
         description: >-
-          Raise `brokers.storage.size`, or shorten the retention
-          (`brokers.storage.fileReservedTime`). Producers need no restart.
+          Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten
+          the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
         summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"

@@ -71,6 +71,7 @@ pub fn info(broker: &Broker) -> KvTable {
 
     // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", broker.store.is_full().to_string());
+    put("diskNearlyFull", (broker.store.used_percent() >= broker.live.load().disk_force).to_string());
     put("brokerPermission", broker.permission().to_string());
     for (key, value) in Warning::to_stats(&metrics::warnings::all(broker)) {
         put(key, value);

@@ -1,6 +1,5 @@
 //! The `Available` condition: whether every broker group accepts messages.
 
-use manifest::WRITE_STOP_MARGIN_PERCENT;
 use manifest::cluster::status::{GroupState, GroupStatus};
 
 use crate::decisions::writable::{full_disk, is_writable, master};
@@ -34,19 +33,10 @@ impl View<'_, '_> {
             return state("False", "GroupWithoutMaster", text);
         }
 
-        if let Some((group, percent)) =
-            active().find_map(|group| Some((group, full_disk(self.desired, group)?)))
+        if let Some((master, percent)) =
+            active().find_map(|group| Some((master(group)?, full_disk(self.desired, group)?)))
         {
-            let storage = &self.desired.effective.brokers;
-            let text = format!(
-                "the disk of broker group {}'s master is {percent}% full, and from {}% on it accepts no \
-                 messages: lower spec.brokers.storage.fileReservedTime ({}) or make \
-                 spec.brokers.storage.size larger",
-                group.index,
-                storage.disk_full_percent + WRITE_STOP_MARGIN_PERCENT,
-                self.desired.spec().brokers.storage.file_reserved_time,
-            );
-            return state("False", "StoragePressure", text);
+            return state("False", "StoragePressure", self.describe_disk(&master.pod, percent));
         }
 
         let responds = |group| master(group).is_some_and(|master| self.desired.broker(&master.pod).is_some());

@@ -46,6 +46,9 @@ impl View<'_, '_> {
         if let Some(fault) = first_blocking_fault(faults::all(self.desired, self.groups, self.lossy)) {
             return fault;
         }
+        if let Some(pressure) = self.storage_pressure() {
+            return pressure;
+        }
 
         let mut name_servers = 0..self.desired.effective.name_servers.replicas;
         if let Some(ordinal) =

@@ -238,6 +238,27 @@ fn a_master_leaves_a_cordoned_node_if_there_is_a_better_one() {
 }
 
 #[test]
+fn a_full_replica_becomes_the_master_only_if_no_replica_has_room() {
+    let cases: [([u32; 3], &[&str]); 3] = [
+        ([10, 92, 10], &["mq-broker-0 from 0 to 2"]),
+        ([10, 92, 92], &[]),
+        ([92, 92, 92], &["mq-broker-0 from 0 to 1"]),
+    ];
+    for (percents, expected) in cases {
+        let mut scenario = Scenario::settled();
+        let cordoned = ObservedNode { cordoned: true, ..ObservedNode::default() };
+        scenario.observed.nodes = Observation::Known([("old".to_owned(), cordoned)].into());
+        let master = scenario.observed.pods.iter_mut().find(|pod| pod.name == "mq-broker-0-0").unwrap();
+        master.node = Some("old".to_owned());
+        for (ordinal, percent) in (0..).zip(percents) {
+            scenario.member(ordinal).disk_used_percent = Some(percent);
+        }
+
+        assert_eq!(scenario.next_disruptions(), expected, "{percents:?}");
+    }
+}
+
+#[test]
 fn scale_in_moves_the_master_first_and_min_in_sync_replicas_never_stops_writes() {
     let mut scenario = Scenario::settled();
     scenario.election().master = Some(2);

@@ -59,6 +59,8 @@ pub struct World {
     pub can_provision: fn(&ObservedPvc) -> bool,
     /// Store id by PVC name.
     pub stores: BTreeMap<String, String>,
+    /// What every broker reports as its disk usage.
+    pub disk_used_percent: Option<u32>,
     /// Unconsumed messages and topic counts, by group.
     pub unread: BTreeMap<u32, u64>,
     pub topics: BTreeMap<u32, u32>,
@@ -115,6 +117,7 @@ impl World {
             members: BTreeMap::new(),
             can_provision: |_| true,
             stores: BTreeMap::new(),
+            disk_used_percent: None,
             unread: BTreeMap::new(),
             topics: BTreeMap::new(),
             unregistered: BTreeSet::new(),
@@ -393,6 +396,7 @@ impl World {
             registered_at: self.registrations(name, member),
             config_revision: setting("configRevision"),
             permission: u8::try_from(setting("brokerPermission")).unwrap(),
+            disk_used_percent: self.disk_used_percent,
             ..ObservedBroker::default()
         }
     }

@@ -1062,11 +1062,34 @@ fn full_disk_is_reported_as_the_root_cause() {
         master.disk_used_percent = Some(percent);
         planner::plan(&world.manifest, &observed, world.now).status
     };
-    assert_eq!(condition_of(&with_disk(89), "Available"), "True AllGroupsWritable");
+    assert_eq!(condition_of(&with_disk(84), "Ready"), "True AllInSync");
+    for percent in [85, 89] {
+        let filling = with_disk(percent);
+        let conditions = ["Available", "Degraded", "Ready"].map(|kind| condition_of(&filling, kind));
+        assert_eq!(conditions, ["True AllGroupsWritable", "True StoragePressure", "False Degraded"]);
+
+        let message = &filling.ready().unwrap().message;
+        assert!(message.starts_with(&format!("the disk of mq-broker-1-0 is {percent}% full")), "{message}");
+        assert!(message.contains("spec.brokers.storage.size"), "{message}");
+    }
+
     let full = with_disk(90);
     assert_eq!(condition_of(&full, "Available"), "False StoragePressure");
     assert_eq!(condition_of(&full, "Ready"), "False Unavailable");
     assert_eq!(full.brokers.writable_groups, 1);
+}
+
+#[test]
+fn a_cluster_with_full_disks_is_upgraded_and_its_volumes_grow() {
+    let mut world = settled(TWO_BY_TWO);
+    world.disk_used_percent = Some(92);
+
+    change(&mut world, &TWO_BY_TWO.replace("0.3.0", "0.3.1").replace("10Gi", "20Gi"));
+    assert_eq!((restarts(&world).len(), world.cluster.status.version.as_deref()), (7, Some("0.3.1")));
+    assert!(world.claims.values().all(|claim| claim.requested == "20Gi"));
+
+    world.disk_used_percent = Some(46);
+    world.check_converged().unwrap();
 }
 
 #[test]
