@@ -13,7 +13,6 @@ const TOPIC: &str = "Ledger";
 
 #[test]
 fn above_the_watermark_sends_are_rejected_and_reads_continue() {
-    // One segment holds everything, so that early cleaning finds nothing it may delete.
     let disk = SmallDisk::start("watermark", 256, "67108864");
     let mut talk = disk.talk();
     assert_eq!(disk.send_many(&mut talk, 200), 200);
@@ -32,16 +31,18 @@ fn above_the_watermark_sends_are_rejected_and_reads_continue() {
 }
 
 #[test]
-fn a_disk_too_full_for_the_next_segment_loses_nothing_and_serves_again_when_there_is_space() {
-    // Two segments fit, a third does not, and the disk stays below the mark where old segments are deleted early.
-    let disk = SmallDisk::start("enospc", 128, "33554432");
+fn a_disk_that_sends_have_filled_loses_nothing_and_serves_again_when_there_is_space() {
+    // The sends fill two segments and a part of the third.
+    let disk = SmallDisk::start("filled", 64, "8388608");
     let mut talk = disk.talk();
     assert_eq!(disk.send_many(&mut talk, 20), 20);
-    let filler = disk.fill(38 << 20);
+    let filler = disk.fill(34 << 20);
     disk.until_rejected(&mut talk);
     let refused = disk.ledger.take_rejected();
-    let definite = [ResponseCode::SERVICE_NOT_AVAILABLE, ResponseCode::SYSTEM_ERROR];
-    assert!(refused.iter().all(|response| definite.contains(&response.code)), "{refused:?}");
+    assert!(
+        refused.iter().all(|response| response.code == ResponseCode::SERVICE_NOT_AVAILABLE),
+        "{refused:?}"
+    );
     disk.assert_nothing_lost();
     drop(filler);
     disk.until_accepted(&mut talk);
@@ -69,7 +70,7 @@ struct SmallDisk {
 
 impl SmallDisk {
     fn start(name: &str, mib: u32, segment: &str) -> SmallDisk {
-        let config = [("mappedFileSizeCommitLog", segment)];
+        let config = [("mappedFileSizeCommitLog", segment), ("cleanFileForciblyEnable", "false")];
         let options = Options { config: &config, small_disk: Some(mib), ..Options::default() };
         SmallDisk { cluster: Cluster::start(name, &options), ledger: Ledger::default() }
     }

@@ -2,6 +2,7 @@
 
 mod drill;
 mod events;
+mod full_disks;
 mod ordered;
 mod remoting_port;
 mod schedule;
@@ -56,6 +57,7 @@ fn run_with<S>(
     schedule: impl FnOnce(&mut Events<'_>, &S) -> Result<(), String>,
 ) {
     let dir = create_dir();
+    let volumes = shape.mount_volumes(&dir);
     let cluster = Cluster::with_events(&shape.manifest(), &dir, SMALL_MEMORY);
     // Each message causes about a dozen deliveries. Several campaigns must fit on two cores with unoptimised servers.
     let interval = Duration::from_millis(size(1_000, 2_000));
@@ -71,6 +73,7 @@ fn run_with<S>(
     failures.extend(workload.finish(Repeats::UntilSyncAck));
     failures.extend(cluster.unexpected_exits());
     drop(cluster);
+    drop(volumes);
 
     assert!(failures.is_empty(), "{}\nthe record and the logs are in {}", failures.join("\n"), dir.display());
     print!("{}", fs::read_to_string(dir.join("report.json")).unwrap());

@@ -57,9 +57,21 @@ pub fn output(command: &mut Command) -> String {
 /// # Panics
 /// When the second run fails.
 pub fn isolate_network() -> bool {
-    const ISOLATED: &str = "TEST_NETWORK_ISOLATED";
-    if std::env::var_os(ISOLATED).is_some() {
+    let is_isolated = isolate("--net");
+    if is_isolated {
         output(Command::new("ip").args(["link", "set", "lo", "up"]));
+    }
+    is_isolated
+}
+
+/// As [`isolate_network`], with a mount namespace.
+pub fn isolate_mounts() -> bool {
+    isolate("--mount")
+}
+
+fn isolate(namespace: &str) -> bool {
+    const ISOLATED: &str = "TEST_ISOLATED";
+    if std::env::var_os(ISOLATED).is_some_and(|entered| entered == namespace) {
         return true;
     }
 
@@ -67,7 +79,7 @@ pub fn isolate_network() -> bool {
     if !rustix::process::getuid().is_root() {
         test.arg("--map-root-user");
     }
-    test.arg("--net").arg(std::env::current_exe().expect("this test has a path")).env(ISOLATED, "1");
+    test.arg(namespace).arg(std::env::current_exe().expect("this test has a path")).env(ISOLATED, namespace);
     let thread = std::thread::current();
     let report = output(test.args(["--nocapture", "--exact", thread.name().expect("a test has a name")]));
     assert!(report.contains(" 1 passed;"), "{report}");

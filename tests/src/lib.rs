@@ -3,7 +3,7 @@
 //!
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
-//!   [`process`] inspects them; [`filler`] fills their disks
+//!   [`process`] inspects them; [`volume`] gives them small disks and [`filler`] fills those
 //! - Replication: [`group`] connects brokers, with or without controllers, through a [`relay`]; [`replica`] and [`logs`]
 //!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
@@ -44,3 +44,4 @@ pub mod requests;
 pub mod server;
 pub mod sizes;
 pub mod takeover;
+pub mod volume;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use testkit::random::Random;
 use tests::application_ledger::ordered::broker_name;
+use tests::application_ledger::record::now;
 use tests::application_ledger::workload::{SWITCHING_GROUPS, Workload};
 use tests::cluster::Cluster;
 
@@ -125,6 +126,26 @@ impl<'a> Events<'a> {
         }
 
         self.announce(&format!("{name} delivers messages"));
+        Ok(())
+    }
+
+    /// Waits until the record has a line of a kind, such as `sent`, that is written after this call.
+    pub fn await_line(&mut self, kind: &str) -> Result<(), String> {
+        let since = now();
+        let word = format!(" {kind} ");
+        let is_of_kind = |line: &str| line.trim_start_matches(char::is_numeric).starts_with(&word);
+        self.await_that(&format!("the record has a new line `{kind}`"), |events| {
+            events.workload.record_since(since).lines().any(is_of_kind)
+        })
+    }
+
+    /// Waits for a condition, and announces it.
+    pub fn await_that(&mut self, what: &str, condition: impl Fn(&Self) -> bool) -> Result<(), String> {
+        if !self.wait(condition) {
+            return Err(format!("timed out waiting until {what}"));
+        }
+
+        self.announce(what);
         Ok(())
     }
 

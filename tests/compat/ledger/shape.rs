@@ -1,10 +1,14 @@
 //! The fields of the manifest that the events edit, and the manifest itself.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use serde_json::{Value, json};
+use tests::volume::Volume;
 
 use super::soak::production;
+
+const SMALL_DISK_MIB: u32 = 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Replication {
@@ -38,6 +42,8 @@ enum Base {
     Small,
     /// The same, and scaling takes seconds instead of the default minute.
     SmallAndQuick,
+    /// As `Small`, with `whenFull: RejectSends` and a small disk for each replica of the first broker group.
+    SmallDisks,
     /// `deploy/production.yaml` with an archive on this S3 server.
     Production { storage: SocketAddr },
 }
@@ -49,6 +55,11 @@ impl Shape {
 
     pub fn three_elected_replicas() -> Shape {
         Shape { replication: Replication::Controller, replicas: 3, ..Shape::long() }
+    }
+
+    /// Needs a mount namespace.
+    pub fn on_small_disks() -> Shape {
+        Shape { groups: 1, base: Base::SmallDisks, ..Shape::three_elected_replicas() }
     }
 
     /// Starts with fixed masters, because no edit leaves the mode `Controller`.
@@ -70,6 +81,14 @@ impl Shape {
             base: Base::Production { storage },
             ..Shape::three_elected_replicas()
         }
+    }
+
+    /// Mounts the disks of a cluster that is about to start in `dir`, if it has its own.
+    pub fn mount_volumes(&self, dir: &Path) -> Vec<Volume> {
+        let stores =
+            (0..self.replicas).map(|ordinal| dir.join(format!("data/ledger-broker-0-{ordinal}/store")));
+        let small = stores.filter(|_| self.base == Base::SmallDisks);
+        small.map(|store| Volume::mount(&store, SMALL_DISK_MIB)).collect()
     }
 
     pub fn manifest(&self) -> String {
@@ -98,6 +117,10 @@ impl Shape {
         }
         if let Some(group) = self.remove {
             spec["brokers"]["remove"] = json!([group]);
+        }
+        if self.base == Base::SmallDisks {
+            spec["brokers"]["storage"] = json!({ "size": "10Gi", "whenFull": "RejectSends" });
+            spec["brokers"]["replication"]["minInSyncReplicas"] = json!(2);
         }
         if self.base == Base::SmallAndQuick {
             spec["brokers"]["scaleOut"] = json!({ "readOnlyTime": "1s" });

@@ -68,11 +68,8 @@ fn full_disks_reject_sends_and_keep_what_is_not_archived_even_after_a_restart() 
     };
     let assert_rejected_and_kept = || {
         until("full disks that have only unpacked segments", || {
-            // Brokers measure their usage only every few seconds, so unlimited sends would far exceed the space.
-            let is_below_limit =
-                |broker: &Server| bounds(&broker.addr()).is_ok_and(|(_, end)| end < 14 * SEGMENT_BYTES);
             let is_accepted = |broker: &Server| send(broker) == Some(ResponseCode::SUCCESS);
-            while group.brokers().any(|broker| is_below_limit(broker) && is_accepted(broker)) {}
+            while group.brokers().any(is_accepted) {}
             let has_freed = |broker: &Server| bounds(&broker.addr()).is_ok_and(|(begin, _)| begin > 0);
             group.brokers().all(|broker| has_freed(broker) && is_full(broker))
                 && !group.brokers().any(is_accepted)

@@ -1,5 +1,7 @@
 //! A full disk either rejects sends, or deletes unread messages and counts them.
 
+mod replicas;
+
 use std::fs;
 
 use protocol::codes::ResponseCode;
@@ -58,6 +60,10 @@ fn messages_that_are_deleted_unread_stay_counted_when_the_consumers_have_moved_o
     let body = "x".repeat(MESSAGE_BYTES);
     (0..100).for_each(|_| _ = wire.send(&body, ""));
     let data = cluster.data();
+    let offsets = data.join(cluster.broker_member(0)).join("store/config/offsets.jsonl");
+    until("the offsets to be written, so that they survive the kill", || {
+        fs::read_to_string(&offsets).is_ok_and(|lines| lines.contains("pulling") && lines.contains("popping"))
+    });
     let is_nearly_full =
         |_| rustix::fs::statvfs(&data).is_ok_and(|disk| disk.f_bavail * disk.f_frsize < 10 << 20);
     let filler = Filler::write(&data, is_nearly_full);

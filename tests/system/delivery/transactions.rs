@@ -11,17 +11,17 @@ use tests::pending_messages::{HEARTBEAT, physical};
 use super::wire::{TOPIC, Wire, bodies};
 
 const QUICK_CHECKS: &[(&str, &str)] = &[("transactionTimeOut", "100"), ("transactionCheckInterval", "200")];
-const COMMIT: &str = "8";
+pub const COMMIT: &str = "8";
 const ROLLBACK: &str = "12";
 
-fn send_half(wire: &mut Wire, id: &str, body: &str, born_ms: i64) -> Response {
+pub fn send_half(wire: &mut Wire, id: &str, body: &str, born_ms: i64) -> Response {
     let properties = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id}\u{2}");
     let sent = wire.try_send(body, &properties, born_ms);
     assert_eq!(sent.code, ResponseCode::SUCCESS, "{}", sent.remark);
     sent
 }
 
-fn end(wire: &mut Wire, half: &Response, resolution: &str) {
+pub fn end(wire: &mut Wire, half: &Response, resolution: &str) {
     let physical = physical(half);
     let fields = [
         ("producerGroup", "Paying"),
@@ -33,7 +33,7 @@ fn end(wire: &mut Wire, half: &Response, resolution: &str) {
 }
 
 /// Connects a producer, and returns the physical offset of the first half message that the broker checks.
-fn first_check(address: &str) -> String {
+pub fn first_check(address: &str) -> String {
     let mut producer = Wire::to(address);
     producer.0.send(RequestCode::HEART_BEAT, &protocol::requests::NoFields, HEARTBEAT).unwrap();
     let (_, fields) = until("a check", || {

@@ -269,9 +269,10 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
         group.broker(slave).metric("gantry_broker_log_begin_bytes", "")
     });
     let file = File::create(&filler).expect("a file on the small disk");
+    // The broker then releases its reserve of 512 KiB.
     until("the disk to be nearly full", || {
         let space = fstatvfs(&file).ok()?;
-        fallocate(&file, FallocateFlags::empty(), 0, space.f_bavail * space.f_frsize - (400 << 10)).ok()
+        fallocate(&file, FallocateFlags::empty(), 0, space.f_bavail * space.f_frsize - (64 << 10)).ok()
     });
     until("old segments to be deleted", || begin().filter(|begin| *begin > 0.0));
     // The flag also keeps it from being elected after a full restart, however long its log is.
@@ -438,12 +439,13 @@ fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_s
     let group = &idle.group;
     succeed(&idle.master().addr(), |talk| pending_messages::put(talk, "Delayed", 0, "DELAY\u{1}1\u{2}"));
     idle.send(1_000);
+    let log_bytes = idle.master().end();
     idle.crash();
     for broker in group.brokers() {
-        let files = ["commitlog", "index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)));
+        let files = ["index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)));
         let used: u64 =
             files.into_iter().flatten().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
-        broker.set("storeSpaceBytes", &(used * 100 / 93).to_string());
+        broker.set("storeSpaceBytes", &((log_bytes + used) * 100 / 93).to_string());
         broker.set_clock(2 * 3600);
         broker.start();
     }
@@ -455,7 +457,7 @@ fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_s
     assert_eq!(delivered.len(), 1);
     idle.send(1);
     for broker in group.brokers() {
-        assert!(broker.log().contains("disk usage crossed the limit for writes"), "{}", broker.name);
+        assert!(broker.log().contains("disk usage crossed the limit for sends"), "{}", broker.name);
     }
 }
 

@@ -99,7 +99,6 @@ fn on_a_full_disk_publishers_are_rejected_and_subscribers_continue() {
     let mut publisher = fixture.client();
     (0..200).for_each(|n| publisher.publish(numbered("in", n)));
 
-    // Between the two limits, the broker still stores the progress of sessions.
     let path = fixture.cluster.data().join("filler");
     let mut filler = File::create(&path).unwrap();
     let free = rustix::fs::statvfs(&path).map(|disk| disk.f_bavail * disk.f_frsize).unwrap() as usize;
@@ -109,12 +108,20 @@ fn on_a_full_disk_publishers_are_rejected_and_subscribers_continue() {
     });
     assert_eq!(publisher.request(message("in", "rejected")), ("DISCONNECT", 0x89));
     let mut device = Client::resume(port, persistent("device")).0;
-    (0..200).for_each(|n| assert_eq!(device.line(), format!("in {n}")));
+    (0..100).for_each(|n| assert_eq!(device.line(), format!("in {n}")));
 
-    // Beyond the second limit, clients wait until they time out.
+    // Sessions and acknowledgements may use the whole reserve.
     filler.write_all(&vec![7; 6 * MIB]).unwrap();
+    until("the reserve to be released", || {
+        !fixture.cluster.data().join(&broker).join("store/reserve").exists()
+    });
+    filler.write_all(&vec![7; 3 * MIB]).unwrap();
+    until("the broker to measure its disk", || {
+        fixture.cluster.metric(&broker, "gantry_broker_disk_used_percent", "") >= 97.0
+    });
+    assert_eq!(Client::open(port).request(persistent("late")), ("CONNACK", 0));
+    (100..200).for_each(|n| assert_eq!(device.line(), format!("in {n}")));
     let replays = || fixture.cluster.log(&broker).matches("replayed the MQTT journal").count();
-    until("the limit for all writes", || Client::open(port).request(persistent("late")) == ("CONNACK", 0x89));
     assert_eq!((replays(), device.request(Packet::Pingreq)), (0, ("PINGRESP", 0)));
     assert!(fixture.cluster.log(&broker).matches("MQTT wills and the expiry").count() <= 1);
 

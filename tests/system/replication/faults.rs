@@ -110,7 +110,12 @@ fn a_slave_with_a_full_disk_catches_up_when_there_is_space_again() {
             ("diskSpaceCleanForciblyRatio", "99"),
             ("diskSpaceWarningLevelRatio", "100"),
         ],
-        expected_warnings: &["No space left on device"],
+        expected_warnings: &[
+            "No space left on device",
+            "using the reserve",
+            "limit for sends",
+            "append: disk full",
+        ],
         ..Fault::default()
     });
 }
@@ -255,7 +260,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
 
 /// Asserts that under asynchronous replication sends do not wait for the lagging slave.
 fn assert_sends_continue(group: &Group, ledger: &Ledger, slowly: bool) {
-    // A disk is full when the next segment is due.
+    // A slave with a filled disk first uses up what is left, and its reserve.
     let behind = if slowly { 64 << 10 } else { 0 };
     let (start, slave) = (Instant::now(), || group.slave().replica().log().map(|log| log.end).ok());
     until("the master to get ahead of the slave", || {
