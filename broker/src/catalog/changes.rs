@@ -104,7 +104,7 @@ impl Catalog {
             Ok(group)
         };
 
-        // If the disk is full, serve reads with the defaults. The group is created once there is space.
+        // If the disk has no space at all, serve reads with the defaults. The group is created later.
         Ok(Some(blocking(|| self.change(mutate)).unwrap_or_else(|e| {
             tracing::debug!(group, "cannot create the consumer group yet: {e}");
             Arc::new(groups::new_group(group))

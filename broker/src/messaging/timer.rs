@@ -348,8 +348,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (catalog, timers) =
             (crate::testing::broker::open_catalog(dir.path()), Timers::new(Arc::default()));
-        let mut batch =
-            crate::log::writes::append::internal_batch(catalog.store.role_generation(), store::Purpose::Copy);
+        let mut batch = crate::log::writes::append::internal_batch(
+            catalog.store.role_generation(),
+            store::Purpose::Delivery,
+        );
         let accepted = [("ann", "a"), ("ann", "b"), ("bob", "c")].map(|(user, topic)| {
             *timers.status.lock() = Status {
                 pending_bytes: batch.bytes() as u64,

@@ -169,7 +169,7 @@ fn register_log(metrics: &Metrics, broker: &Arc<Broker>) {
     export.gauge("gantry_broker_disk_used_percent", "How full the disk of the store is.", |b| {
         b.store.used_percent() as f64
     });
-    export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for writes.", |b| {
+    export.gauge("gantry_broker_writes_refused", "1 while the disk is too full for sends.", |b| {
         b.store.is_full() as u8 as f64
     });
 }

@@ -128,7 +128,7 @@ fn damaged_before(base: u64, scan: &ScanEnd, limit: u64) -> String {
     format!("segment {base:020} is damaged at {end} ({reason}): it had records up to {limit}")
 }
 
-/// Returns whether the last segment was only preallocated: nothing was written to it, and the one before it has room.
+/// Returns whether the last segment was only created in advance: nothing was written to it, and the one before it has room.
 fn is_spare(disk: &dyn Disk, log: &Path, before: u64, last: u64) -> std::io::Result<bool> {
     let spare = Segment::open(disk, log, last, Create::No)?;
     let is_empty = spare.checksums.durable_end()? == 0 && scan(&spare, last, |_| ())?.end == last;

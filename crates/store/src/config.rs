@@ -29,7 +29,7 @@ pub struct StoreConfig {
     pub page_cache_keep_bytes: u64,
     /// Limit on the size of the root directory, if lower than the file system's capacity (`storeSpaceBytes`).
     pub space_bytes: Option<u64>,
-    /// When segments are deleted and when writes are rejected.
+    /// When segments are deleted and when sends are rejected.
     pub retention: RetentionPolicy,
     /// Source of store timestamps and of the current time, in ms since the Unix epoch.
     pub clock: fn() -> i64,

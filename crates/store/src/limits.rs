@@ -13,8 +13,10 @@ pub enum Purpose {
     /// New messages.
     #[default]
     Send,
-    /// Copies of accepted messages: retries, dead letters, due timers and committed transactions.
-    Copy,
+    /// Further copies of delivered messages: retries and dead letters. A failing consumer causes them without end.
+    Retry,
+    /// Due timers and the results of transactions, which release the pending records that hold the log.
+    Delivery,
     /// The master's log, on a slave.
     Replication,
     /// Acknowledgements, offsets, checkpoints and table changes. Only these let a full disk drain.
@@ -25,7 +27,7 @@ pub enum Purpose {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Limits {
     /// Where writes stop, by [`Purpose`].
-    pub ends: [u64; 4],
+    pub ends: [u64; 5],
     /// Where to measure again, because indexes and other files take space too.
     pub measure_at: u64,
 }
@@ -54,20 +56,24 @@ pub(crate) fn room_below(space: Space, percent: u8) -> u64 {
     space.free.saturating_sub(kept_free as u64)
 }
 
-/// Returns the limits of a log that ends at `end`.
-pub(crate) fn decide_limits(space: Space, reject_percent: u8, reserve: u64, end: u64) -> Limits {
+/// Returns the limits of a log that ends at `end`, and has grown by `spent` bytes since sends stopped.
+pub(crate) fn decide_limits(space: Space, reject_percent: u8, reserve: u64, end: u64, spent: u64) -> Limits {
     // Sends stop slightly late. Otherwise the next measurement could find a few bytes, and accept one more.
     let step = space.total / 1024;
     let for_sends = match room_below(space, reject_percent) {
         0 => 0,
         room => room + step,
     };
+    // Whatever the settings say, sends leave room for the rest.
+    let for_sends = for_sends.min(space.free.saturating_sub(reserve / 2 * 3));
 
-    let for_copies = space.free.saturating_sub(reserve / 4 * 3);
+    let for_deliveries = space.free.saturating_sub(reserve / 2);
+    // Half of what sends leave, because a retry is written once more when it is due.
+    let for_retries = (for_sends + for_deliveries).saturating_sub(spent) / 2;
     let for_replication = space.free.saturating_sub(reserve / 4);
     // The rest is for epochs and tables, which are not in the log.
     let for_bookkeeping = space.free.saturating_sub(reserve / 8);
-    let rooms = [for_sends.min(for_copies), for_copies, for_replication, for_bookkeeping];
+    let rooms = [for_sends, for_retries, for_deliveries, for_replication, for_bookkeeping];
 
     let nearest = rooms.into_iter().find(|room| *room > 0).unwrap_or(0);
     Limits {
@@ -103,12 +109,21 @@ mod tests {
 
     #[test]
     fn each_purpose_leaves_room_for_the_later_ones() {
-        let limits = |free| decide_limits(Space { total: 102_400, free }, 90, 3_200, 1_000_000);
+        let limits = |percent, free, spent| {
+            decide_limits(Space { total: 102_400, free }, percent, 3_200, 1_000_000, spent)
+        };
+        let rooms = |percent, free, spent| limits(percent, free, spent).ends.map(|end| end % 1_000_000);
 
-        assert_eq!(limits(20_240).ends, [1_010_100, 1_017_840, 1_019_440, 1_019_840]);
-        assert_eq!(limits(20_240).measure_at, 1_005_050);
-        assert_eq!(limits(10_240).ends, [0, 1_007_840, 1_009_440, 1_009_840]);
-        assert_eq!(limits(2_400).ends, [0, 0, 1_001_600, 1_002_000]);
-        assert_eq!(limits(400).ends, [0; 4]);
+        assert_eq!(rooms(90, 20_240, 0), [10_100, 14_370, 18_640, 19_440, 19_840]);
+        assert_eq!(limits(90, 20_240, 0).measure_at, 1_005_050);
+        assert_eq!(rooms(90, 10_240, 0), [0, 4_320, 8_640, 9_440, 9_840]);
+        assert_eq!(
+            rooms(90, 10_240 - 4_320, 4_320),
+            [0, 0, 4_320, 5_120, 5_520],
+            "retries have used their half"
+        );
+        assert_eq!(rooms(90, 3_200, 0), [0, 800, 1_600, 2_400, 2_800], "another program has filled the disk");
+        assert_eq!(rooms(99, 4_800, 0), [0, 1_600, 3_200, 4_000, 4_400], "a limit that is too high");
+        assert_eq!(rooms(90, 400, 0), [0; 5]);
     }
 }

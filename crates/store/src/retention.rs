@@ -2,7 +2,7 @@
 //! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too:
 //! those that are consumed or, if the policy allows it, all but the last. Does no I/O.
 
-/// When segments are deleted and when writes are rejected.
+/// When segments are deleted and when sends are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RetentionPolicy {
     /// How long a segment is retained after its last record, in ms (`fileReservedTime`, given in hours).

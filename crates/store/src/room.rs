@@ -2,6 +2,7 @@
 //! offsets in the log, so an append only compares two numbers, and no burst can pass a limit unnoticed.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicU64};
@@ -19,9 +20,11 @@ use crate::{checksums, set_aside};
 /// The result of the last measurement.
 pub(crate) struct Room {
     /// See [`limits::Limits`].
-    ends: [AtomicU64; 4],
+    ends: [AtomicU64; 5],
     measure_at: AtomicU64,
     used_percent: AtomicU8,
+    /// The bounds of the log when sends stopped or, if that was later, when a segment was deleted.
+    when_full: Mutex<Range<u64>>,
     /// Its lock also serializes measurements.
     reserve: Mutex<Reserve>,
     /// See [`Store::explain_fullness`].
@@ -32,9 +35,10 @@ impl Room {
     /// Creates a state that rejects nothing until the first measurement.
     pub fn new(reserve: Reserve) -> Room {
         Room {
-            ends: [u64::MAX; 4].map(AtomicU64::new),
+            ends: [u64::MAX; 5].map(AtomicU64::new),
             measure_at: AtomicU64::new(u64::MAX),
             used_percent: AtomicU8::new(0),
+            when_full: Mutex::new(u64::MAX..u64::MAX),
             reserve: Mutex::new(reserve),
             explanation: Mutex::default(),
         }
@@ -57,6 +61,11 @@ impl Store {
         self.room.used_percent.load(Relaxed)
     }
 
+    /// Returns the usage that retention acts on. Sends can stop below its thresholds, if those are set very high.
+    pub(crate) fn pressure_percent(&self) -> u8 {
+        if self.room.end(Purpose::Send) == 0 { 100 } else { self.used_percent() }
+    }
+
     /// Checks that the disk has room for a small write.
     ///
     /// # Errors
@@ -75,8 +84,9 @@ impl Store {
 
     #[cold]
     fn full_error(&self) -> AppendError {
-        // The log can reach a limit before the next measurement.
-        let percent = self.used_percent().max(self.retention.lock().reject_percent);
+        // The log can reach the limit before the next measurement.
+        let is_measured = self.room.end(Purpose::Send) == 0;
+        let percent = if is_measured { self.used_percent() } else { self.retention.lock().reject_percent };
         let usage = format!("{percent} percent used");
         match self.room.explanation.lock().as_str() {
             "" => AppendError::Full(usage),
@@ -93,7 +103,7 @@ impl Store {
     /// unless `bytes` is 0.
     pub fn has_room(&self, bytes: u64) -> bool {
         let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
-        let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
+        let used = if bytes == 0 { self.pressure_percent() } else { self.space().map_or(100, less) };
         let policy = self.retention.lock();
         used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
     }
@@ -155,7 +165,8 @@ impl Store {
 
         let reject_percent = self.retention.lock().reject_percent;
         let reserve_bytes = limits::decide_reserve(space, self.segment_bytes());
-        let limits = limits::decide_limits(space, reject_percent, reserve_bytes, end);
+        let limits =
+            limits::decide_limits(space, reject_percent, reserve_bytes, end, self.spent_while_full(end));
         let used = space.used_percent();
 
         let refused = limits.ends[Purpose::Send as usize] == 0;
@@ -167,6 +178,16 @@ impl Store {
         self.room.ends.iter().zip(limits.ends).for_each(|(stored, end)| stored.store(end, Relaxed));
         self.room.measure_at.store(limits.measure_at, Relaxed);
         Ok(used)
+    }
+
+    /// Returns by how much the log has grown to `end` while sends were rejected and nothing was deleted.
+    fn spent_while_full(&self, end: u64) -> u64 {
+        let begin = self.begin();
+        let mut when_full = self.room.when_full.lock();
+        if self.room.end(Purpose::Send) > 0 || when_full.start != begin || when_full.end > end {
+            *when_full = begin..end;
+        }
+        end - when_full.end
     }
 
     fn space_with(&self, reserve: &Reserve) -> io::Result<Space> {

@@ -12,7 +12,7 @@ use crate::segment::{self, Segment};
 use crate::store::Store;
 
 impl Store {
-    /// Deletes the segments that the retention policy allows, and updates whether writes are rejected.
+    /// Deletes the segments that the retention policy allows, and updates the limits for writes.
     pub fn enforce_retention(&self, now_ms: i64) {
         self.sample_end(now_ms);
 
@@ -34,7 +34,7 @@ impl Store {
 
     /// Returns whether the disk is so full that unexpired segments should be deleted.
     pub fn needs_space(&self) -> bool {
-        self.used_percent() >= self.retention.lock().consumed_percent()
+        self.pressure_percent() >= self.retention.lock().consumed_percent()
     }
 
     /// Like [`Store::enforce_retention`], but while the store [needs space](Store::needs_space), it also deletes
@@ -67,8 +67,13 @@ impl Store {
             let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
             let policy = policy();
             let sealed = self.sealed_segments(now_ms);
-            let removable =
-                retention::decide_removal(&sealed, Protected { hold, keep, unread }, now_ms, used, &policy);
+            let removable = retention::decide_removal(
+                &sealed,
+                Protected { hold, keep, unread },
+                now_ms,
+                self.pressure_percent(),
+                &policy,
+            );
             if removable.is_empty() {
                 return;
             }

@@ -185,7 +185,7 @@ impl Mover<'_> {
         records: impl Iterator<Item = &'r Record<'r>>,
     ) -> Result<(), ResponseError> {
         let Mover { context, group, .. } = *self;
-        let mut batch = Batch::new(Purpose::Copy);
+        let mut batch = Batch::new(Purpose::Retry);
         batch.set_role_generation(self.generation);
 
         let mut topics = BTreeSet::new();

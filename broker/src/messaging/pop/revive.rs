@@ -183,7 +183,7 @@ impl Reviver<'_> {
     /// where a pop reports any damage.
     fn read(&self, due: &Due, wait: bool, bytes: &mut Vec<u8>) -> Option<Read> {
         if due.queue.is_removed()
-            || self.context.store.check_room(Purpose::Copy).is_err()
+            || self.context.store.check_room(Purpose::Retry).is_err()
             || due.messages.iter().all(|(_, inflight)| inflight.orderly)
         {
             return None;
@@ -238,7 +238,7 @@ impl Reviver<'_> {
     fn copy(&self, slot: &Slot, due: &Due, records: &[RawRecord<'_>]) -> Option<Vec<bool>> {
         let context = self.context;
         let group = context.groups.get(&self.subscription.group)?;
-        let mut batch = Batch::new(Purpose::Copy);
+        let mut batch = Batch::new(Purpose::Retry);
         batch.set_role_generation(self.pop_state.generation);
 
         let pushed = records.iter().zip(&due.messages).map(|((record, _), (offset, inflight))| {

@@ -115,7 +115,7 @@ impl DelayScheduler {
         Ok(DelayScheduler {
             generation,
             level_queues,
-            batch: internal_batch(generation, Purpose::Copy),
+            batch: internal_batch(generation, Purpose::Delivery),
             checkpointed: checkpointed.progress,
             checkpointed_at: 0,
             checkpointed_end: checkpointed.end,

@@ -76,7 +76,7 @@ fn has_start_times(catalog: &Catalog, topic: &str) -> bool {
     !topic.starts_with(RETRY_PREFIX) && !HIDDEN_TOPICS.contains(&topic) && catalog.topics.get(topic).is_some()
 }
 
-/// Writes the recorded start times to the table and the log. On a full disk, they are written later with the offsets.
+/// Writes the recorded start times to the table and the log. After a failure, they are written later with the offsets.
 pub fn save(catalog: &Catalog) {
     if let Err(e) = blocking(|| catalog.offsets.subscriptions.persist()) {
         debug!("start times not written yet: {e}");

@@ -84,7 +84,7 @@ impl Scheduler {
             index: Index::new(from, replica.config.timers.entries_in_memory),
             stats: TimerStats::new(from),
             counters,
-            batch: internal_batch(generation, Purpose::Copy),
+            batch: internal_batch(generation, Purpose::Delivery),
             recalls: None,
             swept: from,
             swept_at_ms: 0,

@@ -85,7 +85,7 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
 
         sleep(POLL_INTERVAL.min(interval)).await;
         // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
-        if context.archive.lease.has_expired() || context.store.check_room(Purpose::Copy).is_err() {
+        if context.archive.lease.has_expired() || context.store.check_room(Purpose::Delivery).is_err() {
             continue;
         }
 

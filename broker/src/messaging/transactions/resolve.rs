@@ -519,7 +519,7 @@ struct Written {
 fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result<Written> {
     let physical = claim.physicals[0];
     let checks = claim.checks;
-    let mut batch = append::internal_batch(claim.generation, Purpose::Copy);
+    let mut batch = append::internal_batch(claim.generation, Purpose::Delivery);
     let bytes = catalog.store.read_record(physical).map_err(io::Error::other)?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
         return Err(io::ErrorKind::InvalidData.into());
@@ -620,7 +620,7 @@ pub(super) mod tests {
             half::properties("T", 0, &format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}{more_properties}"));
         let queue = broker.store.queue_or_create(HALF_TOPIC, 0).unwrap();
         let record = NewRecord { properties: &properties, ..NewRecord::of(HALF_TOPIC, 0, body.as_bytes()) };
-        let mut batch = append::internal_batch(generation, Purpose::Copy);
+        let mut batch = append::internal_batch(generation, Purpose::Delivery);
         append::push(&mut batch, queue, &record);
         assert_eq!(append(broker, &mut batch, Instant::now()).stored, 1);
     }
@@ -746,7 +746,7 @@ pub(super) mod tests {
             // The message is in the log, but there was no space for its op record.
             let bytes = broker.store.read_record(physical).unwrap();
             let Decoded::Record(half) = message::decode(&bytes, bytes.len()) else { panic!() };
-            let mut batch = append::internal_batch(generation, Purpose::Copy);
+            let mut batch = append::internal_batch(generation, Purpose::Delivery);
             restore::push(&broker, &mut batch, &half, SYS_COMMITTED).unwrap();
             assert_eq!(append(&broker, &mut batch, Instant::now()).stored, 1);
             halves.write_checkpoint(&broker, 1).unwrap();

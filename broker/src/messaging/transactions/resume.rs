@@ -67,7 +67,7 @@ fn reopen(
         return Err(ResponseError::no_topic(remark));
     }
 
-    let mut batch = Batch::new(Purpose::Copy);
+    let mut batch = Batch::new(Purpose::Retry);
     let generation = context.store.role_generation();
     batch.set_role_generation(generation);
     context.transactions.admit_half(context, topic, None, generation)?;

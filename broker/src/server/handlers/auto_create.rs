@@ -47,7 +47,7 @@ pub fn store_unbatched(
     last: &mut LastTopic,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::new(if retry_topics::is_retry(frame) { Purpose::Copy } else { Purpose::Send });
+    let mut batch = Batch::new(if retry_topics::is_retry(frame) { Purpose::Retry } else { Purpose::Send });
     // Capture the role generation before any check, so that the append fails if the role changes in between.
     batch.set_role_generation(broker.store.role_generation());
 

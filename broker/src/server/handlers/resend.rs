@@ -54,7 +54,7 @@ pub fn resend(
     may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::new(Purpose::Copy);
+    let mut batch = Batch::new(Purpose::Retry);
     let group = &*r.group;
     let reject = |why| Ok(rejection(group, &why));
     batch.set_role_generation(broker.store.role_generation());

@@ -31,7 +31,7 @@ pub fn send_back(
     may_block: bool,
 ) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::new(Purpose::Copy);
+    let mut batch = Batch::new(Purpose::Retry);
     batch.set_role_generation(broker.store.role_generation());
 
     // A read-only broker still takes dead letters. An orderly consumer could otherwise never pass a message that fails,

@@ -8,7 +8,7 @@ use client::resend::copy_id;
 use protocol::message::{self, Decoded, NewRecord, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, DLQ_PREFIX};
 use protocol::properties::{self, MAX_PROPERTIES, names};
-use store::{Batch, Purpose};
+use store::Batch;
 
 use crate::base::clock::blocking;
 use crate::base::error::{ResponseError, append_error};
@@ -26,7 +26,7 @@ const MAX_SAME_ID: usize = 64;
 /// Stores the records with the durability of a send, and flushed: their source is deleted afterwards.
 pub fn store(broker: &Broker, mut records: &[u8]) -> Result<HandlerResult, ResponseError> {
     let received_at = Instant::now();
-    let mut batch = Batch::new(Purpose::Copy);
+    let mut batch = Batch::default();
     batch.set_role_generation(broker.store.role_generation());
     check_limits(broker)?;
 

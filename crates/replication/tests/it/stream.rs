@@ -333,7 +333,10 @@ async fn segment_size_mismatch_is_rejected_with_the_remedy() {
     let site = TestStore::new(SEGMENT / 2);
     let ended = follow_at(&site, master.addr, false).await.end().await;
     assert!(matches!(ended, FollowError::Append(AppendLogError::SegmentSize { .. })), "{ended}");
-    assert!(ended.to_string().contains("mappedFileSizeCommitLog=32768"), "{ended}");
+    assert!(
+        ended.to_string().contains("32768 bytes here; give both the same mappedFileSizeCommitLog"),
+        "{ended}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

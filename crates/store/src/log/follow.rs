@@ -39,7 +39,7 @@ pub enum AppendLogError {
     },
     /// The master's segment size differs from the local one.
     #[error(
-        "append log at {at}: the master's segments have another size than mappedFileSizeCommitLog={local_size} here; set both equal and restart with an empty store"
+        "append log at {at}: the master's segments have another size than the {local_size} bytes here; give both the same mappedFileSizeCommitLog, or none, and restart with an empty store"
     )]
     SegmentSize {
         /// Physical offset of the record or blank that does not fit.

@@ -33,10 +33,12 @@ fn write_until_rejected(store: &Store, purpose: Purpose) -> (String, u8) {
 }
 
 #[test]
-fn a_burst_of_sends_leaves_the_reserve_to_copies_and_those_to_acknowledgements() {
+fn a_burst_of_sends_leaves_the_reserve_to_retries_and_those_to_acknowledgements() {
     let store = open(&MemoryDisk::new(4 * MIB), MIB);
 
-    for (purpose, percent) in [(Purpose::Send, 90), (Purpose::Copy, 97), (Purpose::Bookkeeping, 99)] {
+    for (purpose, percent) in
+        [(Purpose::Send, 90), (Purpose::Retry, 94), (Purpose::Delivery, 98), (Purpose::Bookkeeping, 99)]
+    {
         let (error, used) = write_until_rejected(&store, purpose);
         assert!(error.contains("percent used"), "{purpose:?}: {error}");
         assert_eq!(used, percent, "{purpose:?}");
@@ -56,6 +58,19 @@ fn consumed_segments_are_deleted_until_sends_resume() {
     store.remove_consumed(1, store.written());
     assert_eq!((store.begin(), store.is_full()), (MIB / 4, false), "no more than necessary");
     assert_eq!(store.removed_early_ms(), None, "nothing was lost");
+}
+
+#[test]
+fn consumed_segments_are_deleted_if_sends_stop_below_the_thresholds() {
+    let store = open(&MemoryDisk::new(4 * MIB), MIB / 8);
+    let highest =
+        RetentionPolicy { max_used_percent: 99, force_percent: 99, reject_percent: 100, ..keep_everything() };
+    store.set_retention(RetentionPolicy { deletes_unexpired: false, ..highest });
+    store.enforce_retention(1);
+    assert_eq!(write_until_rejected(&store, Purpose::Send).1, 95);
+
+    store.remove_consumed(1, store.written());
+    assert!(!store.is_full());
 }
 
 #[test]
@@ -80,7 +95,7 @@ fn the_reserve_serves_a_store_whose_disk_another_program_has_filled() {
 
         assert!(matches!(write(&store, Purpose::Send, 100), Err(AppendError::Full(_))));
         store.promise_epoch(2).unwrap();
-        write(&store, Purpose::Copy, 100).unwrap();
+        write(&store, Purpose::Retry, 100).unwrap();
         write(&store, Purpose::Bookkeeping, 100).unwrap();
         assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..10));
         store.close();

@@ -38,7 +38,7 @@ table! {
     /// Whether `diskSpaceCleanForciblyRatio` deletes segments that have unread messages. If not, those fill the disk
     /// until sends are rejected. `spec.brokers.storage.whenFull` sets it too.
     cleanFileForciblyEnable: Flag = true, Live;
-    /// Disk usage in percent from which writes are rejected. At least `diskSpaceCleanForciblyRatio`.
+    /// Disk usage in percent from which sends are rejected. At least `diskSpaceCleanForciblyRatio`.
     diskSpaceWarningLevelRatio: Number(10..=100) = 90, Field("spec.brokers.storage.diskFullPercent");
     /// Whether a send to an unknown topic creates it.
     autoCreateTopicEnable: Flag = true, Field("spec.brokers.autoCreateTopics");
