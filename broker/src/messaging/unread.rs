@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 
-use access::requirements::JMS_REPLY_TOPIC;
+use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::subscriptions::StartTime;
 use protocol::mqtt::names::DEFAULT_TOPIC;

@@ -8,6 +8,7 @@ use broker::Broker;
 use broker::base::clock::now_ms;
 use broker::messaging::consumption::cascade;
 use broker::messaging::consumption::cascade::DeleteOffsets;
+use broker::messaging::unread::{self, Holder};
 use broker::server::handlers::admin::offsets::consume_stats;
 use daemon::metrics::{Metrics, Sample};
 use protocol::codes::RequestCode;
@@ -199,6 +200,10 @@ async fn a_subscriber_without_offsets_has_a_lag_unless_it_broadcasts() {
     }
     assert_eq!(member.broker.clients.count().1, 2);
     assert_eq!(lags(&scrape(&member.broker)), ["G T 1 0h"]);
+
+    member.broker.offsets.set("G", "T", 0, 1);
+    let holder = unread::first(&member.broker).unwrap().map(|unread| unread.holder);
+    assert_eq!(holder, Some(Holder::Broadcast { group: "B".into(), topic: "T".into() }), "it may lag");
 }
 
 fn heartbeat(group: &str, model: &str) -> String {

@@ -213,7 +213,7 @@ fn segment_size_mismatch_is_reported_with_the_remedy() {
         let (_, slave) = empty();
         let Err(e) = follow(&other(size), &slave, &mut Random::new(4)) else { panic!("{size} was accepted") };
         assert!(matches!(e, AppendLogError::SegmentSize { at, local_size: SEGMENT } if at < SEGMENT), "{e}");
-        assert!(e.to_string().contains("mappedFileSizeCommitLog=8192"), "{e}");
+        assert!(e.to_string().contains("8192 bytes here; give both the same mappedFileSizeCommitLog"), "{e}");
         let (written, present) = (slave.written(), numbers(&slave, "T", 0));
         assert!(written < SEGMENT && present == (0..present.len() as u64).collect::<Vec<_>>());
     }

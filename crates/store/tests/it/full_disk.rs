@@ -37,7 +37,7 @@ fn a_burst_of_sends_leaves_the_reserve_to_retries_and_those_to_acknowledgements(
     let store = open(&MemoryDisk::new(4 * MIB), MIB);
 
     for (purpose, percent) in
-        [(Purpose::Send, 90), (Purpose::Retry, 94), (Purpose::Delivery, 98), (Purpose::Bookkeeping, 99)]
+        [(Purpose::Send, 90), (Purpose::Retry, 95), (Purpose::Delivery, 98), (Purpose::Bookkeeping, 99)]
     {
         let (error, used) = write_until_rejected(&store, purpose);
         assert!(error.contains("percent used"), "{purpose:?}: {error}");
@@ -67,7 +67,7 @@ fn consumed_segments_are_deleted_if_sends_stop_below_the_thresholds() {
         RetentionPolicy { max_used_percent: 99, force_percent: 99, reject_percent: 100, ..keep_everything() };
     store.set_retention(RetentionPolicy { deletes_unexpired: false, ..highest });
     store.enforce_retention(1);
-    assert_eq!(write_until_rejected(&store, Purpose::Send).1, 95);
+    assert_eq!(write_until_rejected(&store, Purpose::Send).1, 94);
 
     store.remove_consumed(1, store.written());
     assert!(!store.is_full());

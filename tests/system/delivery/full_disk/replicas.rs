@@ -160,7 +160,9 @@ fn consumers_administrators_and_elections_work_while_sends_are_rejected() {
     let send_back = |offset, level| vec![("group", "pulling"), ("offset", offset), ("delayLevel", level)];
     let reset = vec![("topic", TOPIC), ("group", "reset"), ("timestamp", "0"), ("isForce", "true")];
     let new_group = SubscriptionGroupConfig { group_name: "new".to_owned(), ..Default::default() };
+    let retries = retry_topic("orderly");
     let requests = [
+        (RequestCode::SEND_MESSAGE_V2, message(&retries, "0", "1", "").to_vec(), b"given up".to_vec()),
         (RequestCode::INVOKE_BROKER_TO_RESET_OFFSET, reset, Vec::new()),
         (RequestCode::DELETE_TOPIC_IN_BROKER, vec![("topic", "Unused")], Vec::new()),
         (RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, Vec::new(), new_group.encode()),
