@@ -254,7 +254,7 @@ fn run_bodies(bytes: &[u8]) {
         assignment::MessageRequestModes broker_member_group::BrokerMemberGroupResponse
         broker_stats::BrokerStatsData check_client::CheckClientConfig cluster_info::ClusterInfo
         connection::ConsumerConnection connection::ProducerConnection connection::ProducerTableInfo
-        resolved_transactions::HalfCopies subscriptions::SubscriptionCursor subscriptions::SubscriptionPage
+        resolved_transactions::HalfCopies subscriptions::SubscriptionQuery subscriptions::SubscriptionPage
         subscriptions::RemovedLosses queue_layout::TopicNames queue_layout::OrderedTopics queue_layout::ServedLayouts
         queue_layout::SetQueueLayout queue_layout::PauseQueues
         consumer_list::ConsumerIdList data_version::DataVersion group_list::GroupList

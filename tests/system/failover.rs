@@ -24,6 +24,7 @@ mod single_disk;
 mod slaves;
 pub mod state;
 mod storage;
+mod tables;
 pub mod traffic;
 mod upgrade;
 

@@ -21,8 +21,8 @@
 //! | `lock`, `unlock` | `LockBatch`: an orderly consumer locked or unlocked these queues; controller mode only |
 //! | `handover` | `{"claim", "to"}`: no master accepts writes under this claim on the archive any more |
 //!
-//! Readers skip unknown kinds and versions. These come from a newer master, and the table sync once a minute makes up
-//! for them.
+//! Readers skip unknown kinds and versions. These come from a newer master, and the slave then copies the tables to
+//! make up for them.
 
 use std::collections::BTreeMap;
 

@@ -89,7 +89,8 @@ pub fn prepare_as_master(catalog: &Catalog) -> io::Result<()> {
         return Ok(());
     }
 
-    // There is no master left to send locally committed offsets to.
+    // There is no master left to send locally committed offsets to, so they reach the other replicas through the log.
+    catalog.offsets.restore_changed(catalog.role.link().local_offsets.all().into_keys());
     drop_local_commits(catalog, |_, _| true)?;
     catalog.persist_offsets()
 }
@@ -143,6 +144,7 @@ pub fn apply_pending(catalog: &Catalog, link: &SlaveLink) -> io::Result<()> {
 /// # Errors
 /// Disk I/O failed.
 pub fn replay_from(catalog: &Catalog, link: &SlaveLink, physical: u64) -> io::Result<()> {
+    link.applied.set_current(false);
     link.applied.set_synced_to(physical);
     set_applied_offset(catalog, 0);
     apply_pending(catalog, link)
@@ -150,7 +152,7 @@ pub fn replay_from(catalog: &Catalog, link: &SlaveLink, physical: u64) -> io::Re
 
 fn apply_records(catalog: &Catalog, link: Option<&SlaveLink>) -> io::Result<()> {
     let mut cursor = Cursor::new(METADATA_TOPIC, 0, applied_offset(catalog).unwrap_or(0).max(0) as u64);
-    // Records deleted by retention are covered by the periodic table sync.
+    // Only a slave that is not current can have missed records that retention has deleted, and it copies the tables.
     cursor.read(&catalog.store, |entry| {
         apply_record(catalog, link, entry)?;
         set_applied_offset(catalog, entry.queue_offset + 1);
@@ -176,9 +178,13 @@ fn apply_record(catalog: &Catalog, link: Option<&SlaveLink>, entry: &Entry) -> i
     });
     if let Some(unknown) = decoded.unknown
         && let Some(link) = link
-        && link.applied.is_first_unknown()
     {
-        warn!("skipping metadata changes that this version does not support, upgrade this broker: {unknown}");
+        link.applied.set_current(false);
+        if link.applied.is_first_unknown() {
+            warn!(
+                "skipping metadata changes that this version does not support, upgrade this broker: {unknown}"
+            );
+        }
     }
 
     if let Some(link) = link {

@@ -48,6 +48,8 @@ struct Inner {
     topics: HashMap<Arc<str>, Series>,
     /// By `topic@group`.
     groups: HashMap<String, Series>,
+    /// The keys of `groups` that have a history. A sample looks only at these, and at those whose offsets have changed.
+    active_groups: Vec<String>,
     /// By `topic@group`.
     sent_back: HashMap<String, Series>,
     /// By consumer group.
@@ -82,7 +84,7 @@ impl Stats {
         let since = last_sample.unwrap_or(now);
         let topics = catalog.store.topics();
         let mut history_count =
-            inner.topics.values().chain(inner.groups.values()).filter(|f| f.history.is_some()).count();
+            inner.topics.values().filter(|f| f.history.is_some()).count() + inner.active_groups.len();
 
         for (topic, _) in &topics {
             let series = inner.topics.entry(topic.clone()).or_default();
@@ -103,7 +105,9 @@ impl Stats {
         let existing: HashSet<&str> = topics.iter().map(|(topic, _)| &**topic).collect();
         inner.topics.retain(|topic, _| existing.contains(&**topic));
 
-        for (key, consumed_ranges) in sample_consumer_offsets(catalog, &mut inner.groups) {
+        let mut consumed = sample_consumer_offsets(catalog, &mut inner.groups);
+        inner.active_groups.drain(..).for_each(|key| _ = consumed.entry(key).or_default());
+        for (key, consumed_ranges) in consumed {
             let (topic, group) = key.rsplit_once('@').unwrap_or_default();
             self.on_consumed(group, consumed_ranges.iter().map(|(_, from, to)| to - from).sum());
             let mut traffic = Totals::default();
@@ -112,6 +116,7 @@ impl Stats {
             }
             if let Some(series) = inner.groups.get_mut(&key) {
                 series.add_traffic(traffic, since, now, &mut history_count);
+                inner.active_groups.extend(series.history.is_some().then_some(key));
             }
         }
 
@@ -229,31 +234,28 @@ type ConsumedRange = (u32, u64, u64);
 fn sample_consumer_offsets(
     catalog: &Catalog,
     groups: &mut HashMap<String, Series>,
-) -> Vec<(String, Vec<ConsumedRange>)> {
-    let mut consumed_ranges = Vec::new();
-    let mut existing = HashSet::new();
-    catalog.offsets.visit(|key, queues| {
-        if !groups.contains_key(key) {
-            groups.insert(key.to_owned(), Series::default());
-        }
-        let Some(series) = groups.get_mut(key) else { return };
+) -> HashMap<String, Vec<ConsumedRange>> {
+    let mut consumed_ranges = HashMap::new();
+    for (key, queues) in catalog.offsets.take_unsampled() {
+        let Some(queues) = queues else {
+            groups.remove(&key);
+            continue;
+        };
 
+        let series = groups.entry(key.clone()).or_default();
         let mut traffic = Vec::new();
         for (id, offset) in queues {
-            let id = *id as u32;
-            let to = (*offset).max(0) as u64;
+            let id = id as u32;
+            let to = offset.max(0) as u64;
             if let Some(from) = series.offsets.insert(id, to).filter(|from| *from < to) {
                 traffic.push((id, from, to));
             }
         }
 
-        existing.insert(key.to_owned());
-        if !traffic.is_empty() || series.history.is_some() {
-            consumed_ranges.push((key.to_owned(), traffic));
+        if !traffic.is_empty() {
+            consumed_ranges.insert(key, traffic);
         }
-    });
-
-    groups.retain(|key, _| existing.contains(key));
+    }
     consumed_ranges
 }
 

@@ -18,6 +18,7 @@ pub mod resets;
 pub mod stalls;
 pub mod subscriptions;
 pub mod topics;
+mod unlogged;
 pub mod usage;
 pub mod users;
 

@@ -8,7 +8,7 @@ use protocol::message::{self, BLANK_HEAD, Decoded};
 use protocol::names::METADATA_TOPIC;
 use replication::FollowedLog;
 use replication::epochs::History;
-use store::{AppendError, AppendLogError, set_aside};
+use store::{AppendError, AppendLogError, Queue, set_aside};
 use tokio::sync::watch;
 
 use crate::base::clock::blocking;
@@ -159,6 +159,7 @@ pub(crate) fn truncate_log(
     if loses_more || link.applied.is_in_tables(to) || replay::changes_tables_from(catalog, to) {
         link.applied.set_current(false);
     }
+    link.applied.on_log_continued(to);
 
     store.set_aside(to, kind)?;
     let moved = store.truncate_undoing(to, undone_from.unwrap_or(u64::MAX)).map_err(io::Error::other)?;
@@ -167,9 +168,21 @@ pub(crate) fn truncate_log(
         return Ok(());
     }
 
+    if moved.iter().any(|queue| has_offset_past_end(catalog, queue)) {
+        link.applied.set_current(false);
+    }
+
     // Rewind the applied position, or the new master's changes at the same offsets would be skipped.
     replay::apply_pending(catalog, link)?;
     catalog.persist_offsets()
+}
+
+/// Returns whether a consumer group's offset would skip the messages that the next master appends to a queue.
+fn has_offset_past_end(catalog: &Catalog, queue: &Queue) -> bool {
+    let offset = |group: &String| catalog.offsets.get(group, &queue.topic, queue.id as i32);
+    let groups = catalog.offsets.groups_of(&queue.topic);
+    *queue.topic != *METADATA_TOPIC
+        && groups.iter().filter_map(offset).any(|offset| offset > queue.next() as i64)
 }
 
 /// Returns the length of `records` up to the end of the first metadata record, or `None` if there is none.

@@ -1,10 +1,10 @@
-//! Full sync of the master's tables, at every join and periodically, with requests that Java masters also serve. See
-//! "What slaves copy besides the log" in docs/internals/protocol.md.
+//! Full sync of the master's tables, for a slave whose log does not keep them current, with requests that Java masters
+//! also serve. See "What slaves copy besides the log" in docs/internals/protocol.md.
 //!
 //! Entries that differ are overwritten. Entries that the master lacks are removed, unless its tables are damaged. With
 //! a Gantry master, messages are deleted only for the topic deletions that it reports.
 
-mod push_offsets;
+pub(super) mod push_offsets;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -77,6 +77,7 @@ pub(super) async fn sync_all(
     gantry: Option<&GantryMaster>,
     end: u64,
 ) -> Result<(), SyncError> {
+    link.applied.set_current(false);
     let absent = MissingEntries::for_master(gantry);
     let synced = [
         sync_topics(catalog, link, client, gantry.map(|master| &master.dropped), absent).await?,
@@ -86,10 +87,15 @@ pub(super) async fn sync_all(
         sync_users(catalog, link, client, absent).await?,
     ];
 
-    if synced == [SyncOutcome::Applied; 5] {
-        link.applied.set_synced_to(end);
-        link.applied.set_current(true);
-        blocking(|| repairs.on_tables_copied(catalog))?;
+    if synced != [SyncOutcome::Applied; 5] {
+        return Ok(());
+    }
+
+    link.applied.set_synced_to(end);
+    blocking(|| repairs.on_tables_copied(catalog))?;
+    // A Java master logs no changes of its tables, and a damaged one does not log their repair.
+    if let Some(master) = gantry.filter(|master| !master.tables_damaged) {
+        link.applied.on_copied(master.lineage, replica::log_bounds(client).await?.end);
     }
     Ok(())
 }

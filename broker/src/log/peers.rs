@@ -9,6 +9,10 @@ use tokio::time::timeout;
 
 use crate::log::replica::Replica;
 
+/// How many other masters a periodic task asks per round, on average. Asking all would make the cost of an idle cluster
+/// grow with the square of its broker groups.
+pub const MASTERS_PER_ROUND: usize = 2;
+
 /// A pool of connections to name servers and other masters.
 pub struct Peers {
     connections: Connections,

@@ -120,6 +120,7 @@ impl Subsystems {
             if self.metadata.end_generation() {
                 self.role.link().applied.set_current(false);
             }
+            self.offsets.pause_tracking();
         });
 
         // Makes appends fail that were validated earlier but are not stored yet.

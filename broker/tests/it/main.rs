@@ -13,6 +13,7 @@ mod features;
 mod find_messages;
 mod flush;
 mod golden;
+mod growth;
 mod hostile;
 mod java_master;
 mod lite;

@@ -11,7 +11,7 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
 use protocol::bodies::resolved_transactions::HalfCopies;
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
-use protocol::bodies::subscriptions::{RemovedLosses, Subscription, SubscriptionCursor, SubscriptionPage};
+use protocol::bodies::subscriptions::{RemovedLosses, Subscription, SubscriptionPage, SubscriptionQuery};
 use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -70,6 +70,8 @@ pub struct GantryMaster {
     pub claim: Option<String>,
     /// The size of its segments, if it states one.
     pub segment_bytes: Option<u64>,
+    /// See [`JoinReply::lineage`].
+    pub lineage: Option<u64>,
 }
 
 /// The offset range of a master's commit log.
@@ -104,7 +106,7 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
     let gantry = match identity {
         None => None,
         Some((cluster, broker_name)) => {
-            let JoinReply { dropped, elected, tables_damaged, claim, segment_bytes } =
+            let JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage } =
                 decode(&call, response.body).await?;
             Some(GantryMaster {
                 cluster,
@@ -114,6 +116,7 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
                 tables_damaged,
                 claim,
                 segment_bytes,
+                lineage,
             })
         }
     };
@@ -170,26 +173,26 @@ pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, Reque
 /// Returns all subscriptions by `topic@group`. `None` if the broker does not store any.
 pub async fn subscriptions(client: &Client) -> Result<Option<BTreeMap<String, Subscription>>, RequestError> {
     let mut all = BTreeMap::new();
-    let mut cursor = SubscriptionCursor::default();
+    let mut query = SubscriptionQuery::default();
     loop {
-        let page = subscription_page(client, cursor).await;
+        let page = subscription_page(client, &query).await;
         let Some(page) = none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, page)? else { return Ok(None) };
 
         all.extend(page.subscriptions);
         if !page.has_more {
             return Ok(Some(all));
         }
-        cursor = page.next;
+        query.cursor = page.next;
     }
 }
 
-/// Returns the subscriptions that follow a cursor.
+/// Returns the subscriptions that follow the cursor of a query.
 pub async fn subscription_page(
     client: &Client,
-    cursor: SubscriptionCursor,
+    query: &SubscriptionQuery,
 ) -> Result<SubscriptionPage, RequestError> {
     let call = new_call(client, RequestCode::GET_SUBSCRIPTIONS);
-    decode(&call, call.send_checked(&NoFields, &cursor.encode()).await?.body).await
+    decode(&call, call.send_checked(&NoFields, &query.encode()).await?.body).await
 }
 
 /// Adds the counts of a broker group that is being removed to those of a master.

@@ -1,12 +1,13 @@
 //! Connected producers and consumers by group, built from their heartbeats. A client is removed when its connection
-//! closes or its heartbeats stop. Consumers are notified of every change in their group. See "Heartbeats" in
+//! closes or its heartbeats stop. Consumers are notified of changes in their group. See "Heartbeats" in
 //! docs/internals/protocol.md.
 
+mod notifications;
 mod presence;
 mod proxied;
 mod registration;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,13 +15,12 @@ use parking_lot::Mutex;
 use protocol::bodies::connection::{
     Connection, ConsumerConnection, ProducerConnection, ProducerInfo, ProducerTableInfo,
 };
+use protocol::bodies::consumer_list::ConsumerIdList;
 use protocol::bodies::heartbeat::{
     ConsumeFromWhere, ConsumeType, HeartbeatData, MessageModel, SubscriptionData,
 };
-use protocol::codes::RequestCode;
-use protocol::frame::{self, CommandHead};
-use protocol::header::{Header, Serialization, language_name};
-use protocol::requests::ConsumerGroup as ConsumerGroupHeader;
+use protocol::header::{Header, language_name};
+use protocol::json::JsonBody;
 use remoting::{Mailbox, Peer};
 
 use crate::base::budget::{Budget, Reservation};
@@ -60,6 +60,7 @@ struct Inner {
     producers: HashMap<String, Members>,
     /// Consumer and producer groups of each connection.
     of_connection: HashMap<u64, (HashSet<String>, HashSet<String>)>,
+    postponed: notifications::Postponed,
 }
 
 /// A consumer group as described by the latest heartbeat of any member.
@@ -69,8 +70,21 @@ struct Consumers {
     from_where: ConsumeFromWhere,
     subscriptions: BTreeMap<String, SubscriptionData>,
     members: Members,
+    /// Built on demand, once for all members. `None` after they have changed.
+    list: Option<Arc<ConsumerList>>,
+    /// The members get no further notification before this time.
+    paused_until: Option<Instant>,
     /// Covers the group and its subscriptions.
     reservation: Reservation,
+}
+
+/// The clients among which a group's queues are rebalanced.
+#[derive(Default)]
+pub struct ConsumerList {
+    /// Their ids, sorted.
+    pub ids: Vec<String>,
+    /// The response to GET_CONSUMER_LIST_BY_GROUP.
+    pub body: Vec<u8>,
 }
 
 /// The members of a group by connection. Boxed, because even a map with one member has four slots.
@@ -165,7 +179,7 @@ impl Clients {
                 && consumer.message_model == MessageModel::Clustering
                 && notify(&consumer.group_name)
             {
-                inner.notify_members(&consumer.group_name);
+                inner.notify_members(&consumer.group_name, now);
             }
         }
 
@@ -243,16 +257,14 @@ impl Clients {
         self.with_all(|all| all.iter().any(|table| table.member(group, client).is_some()))
     }
 
-    /// Returns the ids of the clients among which a group's queues are rebalanced. Excludes clients behind proxies.
+    /// Returns the clients among which a group's queues are rebalanced. Excludes clients behind proxies.
+    pub fn consumer_list(&self, group: &str) -> Arc<ConsumerList> {
+        self.inner.lock().consumers.get_mut(group).map(Consumers::list).unwrap_or_default()
+    }
+
+    /// Returns a copy of the ids in [`Clients::consumer_list`].
     pub fn consumer_ids(&self, group: &str) -> Vec<String> {
-        let inner = self.inner.lock();
-        let mut ids: Vec<_> = inner
-            .consumers
-            .get(group)
-            .map_or_else(Vec::new, |c| c.members.values().map(|m| m.client_id.clone()).collect());
-        ids.sort();
-        ids.dedup();
-        ids
+        self.consumer_list(group).ids.clone()
     }
 
     /// Returns the id of a group's consumer on a connection.
@@ -266,15 +278,25 @@ impl Clients {
         self.inner.lock().consumers.get(group).map(|c| c.subscriptions.get(topic).cloned())
     }
 
-    /// Returns each group of remoting push consumers in clustering mode with each topic that it subscribes to.
-    pub fn push_subscriptions(&self) -> Vec<(String, String)> {
+    /// Returns whether a group of remoting push consumers in clustering mode subscribes to a topic.
+    pub fn has_push_subscription(&self, group: &str, topic: &str) -> bool {
         let inner = self.inner.lock();
-        let groups = inner.consumers.iter().filter(|(_, c)| {
-            c.consume_type == ConsumeType::ConsumePassively && c.message_model == MessageModel::Clustering
-        });
-        groups
-            .flat_map(|(group, c)| c.subscriptions.keys().map(|topic| (group.clone(), topic.clone())))
-            .collect()
+        inner.consumers.get(group).is_some_and(|c| c.is_pushed() && c.subscriptions.contains_key(topic))
+    }
+
+    /// Returns each such group with each of these topics that it subscribes to.
+    pub fn push_subscriptions(&self, topics: &BTreeSet<String>) -> Vec<(String, String)> {
+        let inner = self.inner.lock();
+        let mut pairs = Vec::new();
+        for (group, c) in inner.consumers.iter().filter(|(_, c)| c.is_pushed()) {
+            let pair = |topic: &String| (group.clone(), topic.clone());
+            if topics.len() < c.subscriptions.len() {
+                pairs.extend(topics.iter().filter(|topic| c.subscriptions.contains_key(*topic)).map(pair));
+            } else {
+                pairs.extend(c.subscriptions.keys().filter(|topic| topics.contains(*topic)).map(pair));
+            }
+        }
+        pairs
     }
 
     /// Returns where the consumers of a connected group ask to start, unless they broadcast.
@@ -403,6 +425,15 @@ impl Clients {
         })
     }
 
+    /// Returns whether [`Clients::subscribers`] would count any.
+    pub fn has_subscriber(&self, group: &str, topic: &str) -> bool {
+        self.with_all(|all| {
+            let mut members =
+                all.iter().filter_map(|table| table.consumers.get(group)).flat_map(|c| c.members.values());
+            members.any(|member| member.topics.iter().any(|own| own == topic))
+        })
+    }
+
     /// Sends a request to a group's consumer on a connection, if that is a Java client.
     pub fn send_to_java_consumer(&self, connection: u64, group: &str, encode: impl FnOnce(&mut Vec<u8>)) {
         let inner = self.inner.lock();
@@ -492,31 +523,31 @@ impl Inner {
         if c.members.remove(&connection).is_none() {
             return;
         }
+        c.list = None;
 
         let should_notify = c.message_model == MessageModel::Clustering && notify(group);
         if c.members.is_empty() {
             self.consumers.remove(group);
         } else if should_notify {
-            self.notify_members(group);
-        }
-    }
-
-    /// Sends NOTIFY_CONSUMER_IDS_CHANGED to every member, so that they rebalance immediately.
-    fn notify_members(&self, group: &str) {
-        let Some(c) = self.consumers.get(group) else { return };
-        let header = ConsumerGroupHeader { consumer_group: group.into() };
-        for member in c.members.values() {
-            member.mailbox.send(|out| {
-                let head =
-                    CommandHead::request(Serialization::Json, RequestCode::NOTIFY_CONSUMER_IDS_CHANGED.0, 0)
-                        .oneway();
-                frame::encode(out, &head, &header, b"");
-            });
+            self.notify_members(group, Instant::now());
         }
     }
 }
 
 impl Consumers {
+    fn list(&mut self) -> Arc<ConsumerList> {
+        let build = || {
+            let ids = BTreeSet::from_iter(self.members.values().map(|member| &member.client_id));
+            let list = ConsumerIdList { consumer_id_list: ids.into_iter().cloned().collect() };
+            Arc::new(ConsumerList { body: list.encode(), ids: list.consumer_id_list })
+        };
+        self.list.get_or_insert_with(build).clone()
+    }
+
+    fn is_pushed(&self) -> bool {
+        self.consume_type == ConsumeType::ConsumePassively && self.message_model == MessageModel::Clustering
+    }
+
     /// Applies the subscriptions that a member sent. Returns whether anything changed.
     fn update(&mut self, sent: &[SubscriptionData]) -> bool {
         let mut changed = false;
@@ -543,7 +574,7 @@ impl Consumers {
 mod tests {
     use super::*;
     use protocol::bodies::heartbeat::{ConsumerData, ProducerData};
-    use protocol::header;
+    use protocol::header::{self, Serialization};
 
     fn peer(id: u64) -> Peer {
         let addr = "127.0.0.1:1".parse().unwrap();
@@ -599,5 +630,18 @@ mod tests {
         beat(&clients, &peer(2), "b", &[("T", "*")], now + Duration::from_secs(60));
         clients.expire(now + Duration::from_secs(121), Duration::from_secs(120), |_| true);
         assert_eq!(clients.consumer_ids("G"), ["b"]);
+    }
+
+    #[test]
+    fn the_list_of_consumers_is_built_once_for_each_change() {
+        let clients = Clients::new(Budget::new("test", 1 << 20));
+        let now = Instant::now();
+        beat(&clients, &peer(1), "a", &[("T", "*")], now);
+        let first = clients.consumer_list("G");
+        beat(&clients, &peer(1), "a", &[("T", "*")], now);
+        assert!(Arc::ptr_eq(&first, &clients.consumer_list("G")));
+
+        beat(&clients, &peer(1), "renamed", &[("T", "*")], now);
+        assert_eq!(clients.consumer_list("G").body, br#"{"consumerIdList":["renamed"]}"#);
     }
 }

@@ -18,6 +18,7 @@ use crate::base::offsets::{Queues, key};
 use crate::base::share::Share;
 use crate::catalog::tables::resets::Resets;
 use crate::catalog::tables::subscriptions::Subscriptions;
+use crate::catalog::tables::unlogged::Unlogged;
 use table::Table;
 
 /// All consumer offsets, under `topic@group` as in Java.
@@ -36,8 +37,9 @@ struct Inner {
     table: Table,
     /// Keys that changed since they were last persisted.
     dirty: BTreeSet<String>,
-    /// Keys that changed since they were last logged for slaves. `None` while changes are not tracked.
-    unlogged: Option<BTreeSet<String>>,
+    /// With `dirty`, the keys that changed since the statistics were sampled. `None` before the first sample.
+    unsampled: Option<BTreeSet<String>>,
+    unlogged: Unlogged,
     resets: Resets,
     version: DataVersion,
 }
@@ -65,9 +67,7 @@ impl Inner {
     }
 
     fn changed(&mut self, key: String) {
-        if let Some(unlogged) = &mut self.unlogged {
-            unlogged.insert(key.clone());
-        }
+        self.unlogged.on_change(&key);
         self.dirty.insert(key);
     }
 }
@@ -235,6 +235,24 @@ impl Offsets {
         self.inner.lock().table.iter().for_each(|(key, queues)| each(key, queues));
     }
 
+    /// Returns the keys that got their first offset since the last call. It returns all keys the first time, and after
+    /// very many were added.
+    pub fn take_new_keys(&self) -> Vec<String> {
+        self.inner.lock().table.take_new_keys()
+    }
+
+    /// Returns the offsets of at least the keys that changed since the last call, and of all keys the first time. `None`
+    /// marks a removed key.
+    pub fn take_unsampled(&self) -> Vec<(String, Option<Queues>)> {
+        let mut inner = self.inner.lock();
+        let Some(mut keys) = inner.unsampled.replace(BTreeSet::new()) else {
+            return inner.table.iter().map(|(key, queues)| (key.clone(), Some(queues.clone()))).collect();
+        };
+
+        keys.extend(inner.dirty.iter().cloned());
+        inner.look_up(keys)
+    }
+
     /// Returns the whole table and the version it has.
     pub fn all(&self) -> (BTreeMap<String, Queues>, DataVersion) {
         let inner = self.inner.lock();
@@ -249,22 +267,36 @@ impl Offsets {
 
     /// Starts tracking changes for [`Offsets::take_changed`].
     pub fn track_changes(&self) {
-        self.inner.lock().unlogged.get_or_insert_default();
-        self.subscriptions.track_changes();
+        self.set_tracking(true);
+    }
+
+    /// Stops tracking further changes, when this broker is no longer the master.
+    pub fn pause_tracking(&self) {
+        self.set_tracking(false);
+    }
+
+    fn set_tracking(&self, is_tracking: bool) {
+        self.inner.lock().unlogged.is_tracking = is_tracking;
+        self.subscriptions.set_tracking(is_tracking);
+    }
+
+    /// Like [`Offsets::visit`], for the keys that are yet to be logged.
+    pub fn visit_unlogged(&self, mut each: impl FnMut(&str, &Queues)) {
+        let inner = self.inner.lock();
+        let entries = inner.unlogged.keys().iter().filter_map(|key| Some((key, inner.table.get(key)?)));
+        entries.for_each(|(key, queues)| each(key, queues));
     }
 
     /// Returns the current offsets of the keys that changed since the last call. `None` marks a removed key.
     pub fn take_changed(&self) -> Vec<(String, Option<Queues>)> {
         let mut inner = self.inner.lock();
-        let Some(unlogged) = inner.unlogged.as_mut().map(std::mem::take) else { return Vec::new() };
+        let unlogged = inner.unlogged.take();
         inner.look_up(unlogged)
     }
 
-    /// Marks keys as changed again, after logging them has failed.
+    /// Marks keys as yet to be logged, for example after logging them has failed.
     pub fn restore_changed(&self, keys: impl Iterator<Item = String>) {
-        if let Some(unlogged) = &mut self.inner.lock().unlogged {
-            unlogged.extend(keys);
-        }
+        self.inner.lock().unlogged.extend(keys);
     }
 
     // ---- file ----
@@ -280,6 +312,10 @@ impl Offsets {
             let dirty = std::mem::take(&mut inner.dirty);
             if !dirty.is_empty() {
                 inner.version = inner.version.next(0, now_ms);
+            }
+            // They are collected here, so that a commit does not pay for a third set.
+            if let Some(unsampled) = &mut inner.unsampled {
+                unsampled.extend(dirty.iter().cloned());
             }
             inner.look_up(dirty)
         };
@@ -345,5 +381,29 @@ mod tests {
         offsets.set("G", "T", 0, 5);
         offsets.persist(3).unwrap();
         assert_eq!(offsets.all().1, DataVersion { counter: 1, state_version: 0, timestamp: 3 });
+    }
+
+    #[test]
+    fn periodic_readers_get_all_keys_once_and_then_only_what_has_changed() {
+        let dir = tempfile::tempdir().unwrap();
+        let offsets = Offsets::load(dir.path(), 1).unwrap();
+        (0..100).for_each(|n| offsets.set(&format!("G{n}"), "T", 0, 1));
+        offsets.persist(2).unwrap();
+        let scanned = || (offsets.take_new_keys().len(), offsets.take_unsampled().len());
+        assert_eq!([scanned(), scanned()], [(100, 100), (0, 0)]);
+
+        offsets.set("G0", "T", 1, 2);
+        offsets.remove_group("G1");
+        offsets.persist(3).unwrap();
+        offsets.set("New", "T", 0, 3);
+        assert_eq!(offsets.take_new_keys(), ["T@New"]);
+        assert_eq!(
+            offsets.take_unsampled(),
+            [
+                ("T@G0".to_owned(), Some(Queues::from([(0, 1), (1, 2)]))),
+                ("T@G1".to_owned(), None),
+                ("T@New".to_owned(), Some(Queues::from([(0, 3)]))),
+            ]
+        );
     }
 }

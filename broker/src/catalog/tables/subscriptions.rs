@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use protocol::bodies::read_history::ReadHistory;
 use protocol::bodies::subscriptions::{
-    LossCount, Losses, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
+    LossCount, Losses, StartTime, Subscription, SubscriptionCursor, SubscriptionPage, SubscriptionQuery,
 };
 use remoting::shares::{self, Shares};
 
@@ -22,6 +23,7 @@ use crate::base::journal::{Journal, LoadError};
 use crate::base::offsets::key;
 use crate::base::share::Holder;
 use crate::base::tenant::Tenant;
+use crate::catalog::tables::unlogged::Unlogged;
 
 /// Maximum number of subscriptions and of their queues in a page, unless one subscription has more.
 const MAX_PAGE_ITEMS: usize = 8192;
@@ -40,17 +42,19 @@ pub struct Subscriptions {
 
 #[derive(Default)]
 struct Inner {
-    table: BTreeMap<String, Entry>,
+    table: BTreeMap<Arc<str>, Entry>,
     /// Group and topic of all entries.
     by_group: BTreeSet<(Box<str>, Box<str>)>,
+    /// The keys of all entries, by [`Entry::number`].
+    by_number: BTreeMap<u64, Arc<str>>,
+    /// The keys of the entries that count any lost messages.
+    with_losses: BTreeSet<String>,
     /// The highest [`Entry::number`].
     last_number: u64,
     shares: Shares<Holder>,
     /// Keys that changed since they were last persisted.
     dirty: BTreeSet<String>,
-    /// Keys that changed since they were last logged for slaves. `None` while changes are not tracked.
-    unlogged: Option<BTreeSet<String>>,
-    removed_topics: u64,
+    unlogged: Unlogged,
     /// The groups whose offsets were deleted, and when. Newest first.
     deletions: VecDeque<(String, i64)>,
 }
@@ -78,26 +82,19 @@ impl Subscriptions {
 
     /// Returns the stored start time of a group on a topic.
     pub fn start(&self, group: &str, topic: &str) -> Option<StartTime> {
-        self.inner.lock().table.get(&key(topic, group))?.subscription.start
+        self.inner.lock().table.get(&*key(topic, group))?.subscription.start
     }
 
     /// Returns all that is stored about a group on a topic.
     pub fn get(&self, group: &str, topic: &str) -> Option<Subscription> {
-        Some(self.inner.lock().table.get(&key(topic, group))?.subscription.clone())
+        Some(self.inner.lock().table.get(&*key(topic, group))?.subscription.clone())
     }
 
     /// Returns the groups that have a start time on a topic.
     pub fn started_groups(&self, topic: &str) -> Vec<String> {
-        let prefix = key(topic, "");
         let inner = self.inner.lock();
-        let entries = inner
-            .table
-            .range(prefix.clone()..)
-            .map_while(|(key, entry)| Some((key.strip_prefix(&prefix)?, entry)));
-        entries
-            .filter(|(_, entry)| entry.subscription.start.is_some())
-            .map(|(group, _)| group.to_owned())
-            .collect()
+        let started = inner.of_topic(topic).filter(|(_, entry)| entry.subscription.start.is_some());
+        started.map(|(key, _)| key[topic.len() + 1..].to_owned()).collect()
     }
 
     /// Changes the read history, which starts as `initial`.
@@ -141,7 +138,7 @@ impl Subscriptions {
     /// Returns the offset below which the deleted messages of a queue are accounted for.
     pub fn counted_to(&self, group: &str, topic: &str, queue: u32) -> u64 {
         let inner = self.inner.lock();
-        let entry = inner.table.get(&key(topic, group));
+        let entry = inner.table.get(&*key(topic, group));
         entry.and_then(|entry| entry.subscription.counted_to.get(&queue)).copied().unwrap_or(0)
     }
 
@@ -163,7 +160,7 @@ impl Subscriptions {
 
     /// Returns what retention has deleted before a group consumed it.
     pub fn deleted_unread(&self, group: &str, topic: &str) -> Option<LossCount> {
-        self.inner.lock().table.get(&key(topic, group))?.subscription.deleted_unread
+        self.inner.lock().table.get(&*key(topic, group))?.subscription.deleted_unread
     }
 
     /// Counts messages that an administrator has made a group skip.
@@ -180,15 +177,14 @@ impl Subscriptions {
 
     /// Returns whether the table has an entry for a group and topic.
     pub fn contains(&self, group: &str, topic: &str) -> bool {
-        self.inner.lock().table.contains_key(&key(topic, group))
+        self.inner.lock().table.contains_key(&*key(topic, group))
     }
 
     /// Calls `each` for every topic and subscription of one group. Blocks changes meanwhile.
     pub fn visit_group(&self, group: &str, mut each: impl FnMut(&str, &Subscription)) {
         let inner = self.inner.lock();
-        let pairs = inner.by_group.range((group.into(), Box::default())..);
-        for (_, topic) in pairs.take_while(|(of, _)| **of == *group) {
-            each(topic, &inner.table[&key(topic, group)].subscription);
+        for topic in inner.topics_of(group) {
+            each(topic, &inner.table[&*key(topic, group)].subscription);
         }
     }
 
@@ -201,14 +197,29 @@ impl Subscriptions {
         }
     }
 
-    /// Returns the whole table.
-    pub fn all(&self) -> BTreeMap<String, Subscription> {
-        self.inner.lock().table.iter().map(|(key, entry)| (key.clone(), entry.subscription.clone())).collect()
+    /// Like [`Subscriptions::visit`], for the subscriptions that count any lost messages.
+    pub fn visit_losses(&self, mut each: impl FnMut(&str, &str, &Subscription)) {
+        let inner = self.inner.lock();
+        for key in &inner.with_losses {
+            if let Some((topic, group)) = key.rsplit_once('@') {
+                each(group, topic, &inner.table[key.as_str()].subscription);
+            }
+        }
     }
 
-    /// Returns the subscriptions that were added, or got another start time, after a cursor.
-    pub fn page(&self, cursor: SubscriptionCursor, now_ms: i64) -> SubscriptionPage {
-        let after = if cursor.process == self.process { cursor.after } else { 0 };
+    /// Returns the whole table.
+    pub fn all(&self) -> BTreeMap<String, Subscription> {
+        self.inner
+            .lock()
+            .table
+            .iter()
+            .map(|(key, entry)| (key.to_string(), entry.subscription.clone()))
+            .collect()
+    }
+
+    /// Returns the subscriptions that were added, or got another start time, after the cursor of a query.
+    pub fn page(&self, query: &SubscriptionQuery, now_ms: i64) -> SubscriptionPage {
+        let after = if query.cursor.process == self.process { query.cursor.after } else { 0 };
         let inner = self.inner.lock();
         let next = SubscriptionCursor { process: self.process, after: inner.last_number };
         let mut page = SubscriptionPage {
@@ -217,27 +228,25 @@ impl Subscriptions {
             stores_losses: true,
             ..SubscriptionPage::default()
         };
-        if after == inner.last_number {
-            return page;
-        }
-
-        let mut later: Vec<_> = inner.table.iter().filter(|(_, entry)| entry.number > after).collect();
-        later.sort_unstable_by_key(|(_, entry)| entry.number);
 
         let mut items = 0;
-        for (key, entry) in later {
+        for (key, entry) in inner.entries_after(after, &query.topics) {
             if items >= MAX_PAGE_ITEMS {
                 page.has_more = true;
                 page.next.after = entry.number - 1;
                 break;
             }
-            items += 1 + entry.subscription.counted_to.len() + entry.subscription.inherited.len();
-            items += entry
-                .subscription
-                .history
-                .as_ref()
-                .map_or(0, |it| it.max_encoded_bytes() / HISTORY_ITEM_BYTES);
-            page.subscriptions.insert(key.clone(), entry.subscription.clone());
+
+            let listed = if query.starts_only {
+                Subscription { start: entry.subscription.start, ..Subscription::default() }
+            } else {
+                entry.subscription.clone()
+            };
+            items += 1 + listed.counted_to.len() + listed.inherited.len();
+            items += listed.history.as_ref().map_or(0, |it| it.max_encoded_bytes() / HISTORY_ITEM_BYTES);
+            if listed.start.is_some() || !query.starts_only {
+                page.subscriptions.insert(key.to_string(), listed);
+            }
         }
         page
     }
@@ -257,7 +266,8 @@ impl Subscriptions {
     /// Replaces the table with that of the master or of a snapshot.
     pub fn replace(&self, table: BTreeMap<String, Subscription>) {
         let mut inner = self.inner.lock();
-        inner.remove_where(|key| !table.contains_key(key));
+        let gone = Vec::from_iter(inner.table.keys().filter(|key| !table.contains_key(&***key)).cloned());
+        gone.iter().for_each(|key| inner.remove(key));
         for (key, new) in table {
             inner.edit(&key, |subscription| *subscription = new);
         }
@@ -268,23 +278,16 @@ impl Subscriptions {
         self.inner.lock().deletions.iter().find(|(deleted, _)| deleted == group).map(|(_, at_ms)| *at_ms)
     }
 
-    /// Returns how often subscriptions were removed with their topic.
-    pub fn removed_topics(&self) -> u64 {
-        self.inner.lock().removed_topics
-    }
-
     /// Returns the keys that changed since the last call. `None` marks a removed key.
     pub fn take_changed(&self) -> Vec<(String, Option<Subscription>)> {
         let mut inner = self.inner.lock();
-        let unlogged = inner.unlogged.as_mut().map(std::mem::take).unwrap_or_default();
+        let unlogged = inner.unlogged.take();
         inner.look_up(unlogged)
     }
 
     /// Marks keys as changed again, after logging them has failed.
     pub fn restore_changed(&self, keys: impl Iterator<Item = String>) {
-        if let Some(unlogged) = &mut self.inner.lock().unlogged {
-            unlogged.extend(keys);
-        }
+        self.inner.lock().unlogged.extend(keys);
     }
 
     /// Persists the changed keys. Durable on return. After an error, the next call retries them.
@@ -300,24 +303,23 @@ impl Subscriptions {
         journal.save_changed(changed, live, || self.all(), |keys| self.inner.lock().dirty.extend(keys))
     }
 
-    pub(super) fn track_changes(&self) {
-        self.inner.lock().unlogged.get_or_insert_default();
+    pub(super) fn set_tracking(&self, is_tracking: bool) {
+        self.inner.lock().unlogged.is_tracking = is_tracking;
     }
 
     pub(super) fn remove_group(&self, group: &str, now_ms: i64) {
         let mut inner = self.inner.lock();
-        inner.remove_where(|key| key.rsplit_once('@').is_some_and(|(_, of)| of == group));
+        let keys = Vec::from_iter(inner.topics_of(group).map(|topic| key(topic, group)));
+        keys.iter().for_each(|key| inner.remove(key));
+
         inner.deletions.push_front((group.to_owned(), now_ms));
         inner.deletions.truncate(MAX_DELETIONS);
     }
 
     pub(super) fn remove_topic(&self, topic: &str) {
-        let prefix = key(topic, "");
         let mut inner = self.inner.lock();
-        let keys = inner.table.range(prefix.clone()..).map(|(key, _)| key);
-        let keys: Vec<String> = keys.take_while(|key| key.starts_with(&prefix)).cloned().collect();
+        let keys = Vec::from_iter(inner.of_topic(topic).map(|(key, _)| key.clone()));
         keys.iter().for_each(|key| inner.remove(key));
-        inner.removed_topics += u64::from(!keys.is_empty());
     }
 }
 
@@ -369,50 +371,81 @@ impl Inner {
         }
 
         let has_new_start = old.is_none_or(|old| old.start != new.start);
-        let entry = self.table.entry(key.to_owned()).or_insert_with(|| {
-            let holder = Tenant::holder_of_new(key.rsplit_once('@').map_or(key, |(_, group)| group));
+        if new.deleted_unread.or(new.skipped).is_some() {
+            self.with_losses.insert(key.to_owned());
+        } else {
+            self.with_losses.remove(key);
+        }
+
+        let shared_key = self.table.get_key_value(key).map_or_else(|| key.into(), |(key, _)| key.clone());
+        let entry = self.table.entry(shared_key.clone()).or_insert_with(|| {
+            let pair = key.rsplit_once('@');
+            self.by_group.extend(pair.map(|(topic, group)| (group.into(), topic.into())));
+            let holder = Tenant::holder_of_new(pair.map_or(key, |(_, group)| group));
             self.shares.add(holder, 1);
             Entry { subscription: Subscription::default(), number: 0, holder }
         });
         entry.subscription = new;
+
         if has_new_start {
+            self.by_number.remove(&entry.number);
             self.last_number += 1;
             entry.number = self.last_number;
+            self.by_number.insert(entry.number, shared_key);
         }
         self.changed(key);
     }
 
     fn remove(&mut self, key: &str) {
-        if let Some(entry) = self.table.remove(key) {
-            self.shares.remove(&entry.holder, 1);
-            self.changed(key);
+        let Some(entry) = self.table.remove(key) else { return };
+        self.shares.remove(&entry.holder, 1);
+        self.by_number.remove(&entry.number);
+        self.with_losses.remove(key);
+        if let Some((topic, group)) = key.rsplit_once('@') {
+            self.by_group.remove(&(group.into(), topic.into()));
         }
-    }
-
-    fn remove_where(&mut self, is_removed: impl Fn(&str) -> bool) {
-        let keys: Vec<String> = self.table.keys().filter(|key| is_removed(key)).cloned().collect();
-        keys.iter().for_each(|key| self.remove(key));
+        self.changed(key);
     }
 
     fn changed(&mut self, key: &str) {
-        if let Some((topic, group)) = key.rsplit_once('@') {
-            let pair = (group.into(), topic.into());
-            if self.table.contains_key(key) {
-                self.by_group.insert(pair);
-            } else {
-                self.by_group.remove(&pair);
-            }
+        assert_eq!(self.by_number.len(), self.table.len(), "every subscription has one place in the pages");
+        self.unlogged.on_change(key);
+        self.dirty.insert(key.to_owned());
+    }
+
+    fn topics_of<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a str> {
+        let pairs = self.by_group.range((group.into(), Box::default())..);
+        pairs.take_while(move |(of, _)| **of == *group).map(|(_, topic)| &**topic)
+    }
+
+    fn of_topic<'a>(&'a self, topic: &str) -> impl Iterator<Item = (&'a Arc<str>, &'a Entry)> + use<'a> {
+        let prefix: Arc<str> = key(topic, "").into();
+        self.table.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&*prefix))
+    }
+
+    /// Returns the entries with a higher number in order, only those of `topics` unless there are none. Reading them
+    /// page by page passes over the table at most once, and not at all if the topics have few entries.
+    fn entries_after<'a>(
+        &'a self,
+        number: u64,
+        topics: &'a BTreeSet<String>,
+    ) -> Box<dyn Iterator<Item = (&'a Arc<str>, &'a Entry)> + 'a> {
+        let mut few = Vec::from_iter(topics.iter().flat_map(|it| self.of_topic(it)).take(MAX_PAGE_ITEMS));
+        if !topics.is_empty() && few.len() < MAX_PAGE_ITEMS {
+            few.sort_unstable_by_key(|(_, entry)| entry.number);
+            return Box::new(few.into_iter().filter(move |(_, entry)| entry.number > number));
         }
 
-        if let Some(unlogged) = &mut self.unlogged {
-            unlogged.insert(key.to_owned());
-        }
-        self.dirty.insert(key.to_owned());
+        let is_wanted = |key: &str| key.rsplit_once('@').is_some_and(|(topic, _)| topics.contains(topic));
+        let keys = self.by_number.range(number.saturating_add(1)..).map(|(_, key)| key);
+        Box::new(
+            keys.filter(move |key| topics.is_empty() || is_wanted(key)).map(|key| (key, &self.table[key])),
+        )
     }
 
     fn look_up(&self, keys: BTreeSet<String>) -> Vec<(String, Option<Subscription>)> {
         let with_value = |key: String| {
-            let subscription = self.table.get(&key).map(|entry| entry.subscription.clone());
+            let subscription = self.table.get(key.as_str()).map(|entry| entry.subscription.clone());
             (key, subscription)
         };
         keys.into_iter().map(with_value).collect()
@@ -464,17 +497,60 @@ mod tests {
         let table = Subscriptions::load(dir.path()).unwrap();
         (0..=MAX_PAGE_ITEMS).for_each(|n| start(&table, &format!("G{n}"), "T", 9));
 
-        let first = table.page(SubscriptionCursor::default(), 0);
-        let second = table.page(first.next, 0);
+        let page = |cursor| table.page(&SubscriptionQuery { cursor, ..SubscriptionQuery::default() }, 0);
+        let first = page(SubscriptionCursor::default());
+        let second = page(first.next);
         assert_eq!((first.subscriptions.len(), first.has_more), (MAX_PAGE_ITEMS, true));
         assert_eq!((second.subscriptions.len(), second.has_more), (1, false));
-        assert!(table.page(second.next, 0).subscriptions.is_empty());
+        assert!(page(second.next).subscriptions.is_empty());
 
         start(&table, "G0", "T", 1);
-        assert_eq!(Vec::from_iter(table.page(second.next, 0).subscriptions.into_keys()), ["T@G0"]);
+        assert_eq!(Vec::from_iter(page(second.next).subscriptions.into_keys()), ["T@G0"]);
         assert_eq!(
-            table.page(SubscriptionCursor { process: 2, ..second.next }, 0).subscriptions.len(),
+            page(SubscriptionCursor { process: 2, ..second.next }).subscriptions.len(),
             MAX_PAGE_ITEMS
         );
+    }
+
+    #[test]
+    fn pages_of_a_topic_list_all_its_subscriptions_and_no_other() {
+        let dir = tempfile::tempdir().unwrap();
+        let table = Subscriptions::load(dir.path()).unwrap();
+        start(&table, "G", "T", 9);
+        (0..=MAX_PAGE_ITEMS).for_each(|n| start(&table, &format!("G{n}"), "T2", 9));
+        start(&table, "H", "T", 9);
+
+        for (topic, expected) in [("T", vec![2]), ("T2", vec![MAX_PAGE_ITEMS, 1]), ("T3", vec![0])] {
+            let mut query = SubscriptionQuery { topics: [topic.to_owned()].into(), ..Default::default() };
+            let mut sizes = Vec::new();
+            loop {
+                let page = table.page(&query, 0);
+                sizes.push(page.subscriptions.len());
+                query.cursor = page.next;
+                if !page.has_more {
+                    break;
+                }
+            }
+            assert_eq!(sizes, expected, "{topic}");
+        }
+    }
+
+    #[test]
+    fn a_search_for_losses_visits_only_the_subscriptions_that_have_any() {
+        let dir = tempfile::tempdir().unwrap();
+        let table = Subscriptions::load(dir.path()).unwrap();
+        for group in ["Intact", "Skipped", "Deleted", "Replaced"] {
+            start(&table, group, "T", 1);
+        }
+        for group in ["Skipped", "Deleted", "Replaced"] {
+            table.count_skipped(group, "T", LossCount { messages: 1, last_time_ms: 1 });
+        }
+        table.count(&Loss { group: "Unread", topic: "T", queue: 0, offsets: 0..1, in_flight: 0 }, 1);
+        table.remove_group("Deleted", 2);
+        table.put("T@Replaced", Some(Subscription::default()));
+
+        let mut visited = Vec::new();
+        table.visit_losses(|group, _, _| visited.push(group.to_owned()));
+        assert_eq!(visited, ["Skipped", "Unread"]);
     }
 }

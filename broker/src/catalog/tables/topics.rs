@@ -20,6 +20,32 @@ use crate::catalog::tables::usage::{Size, Usage};
 pub const MAX_QUEUES: i32 = 65_535;
 /// Maximum changes retained for [`Topics::changes_since`].
 const MAX_RECENT: usize = 16_384;
+/// Maximum number of topics that [`Created`] names.
+const MAX_CREATED: usize = 1024;
+
+/// The topics that were created since some time, except retry topics.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Created {
+    /// Their names.
+    Named(BTreeSet<String>),
+    /// Too many to name.
+    Many,
+}
+
+impl Created {
+    /// No topic.
+    pub const NONE: Created = Created::Named(BTreeSet::new());
+
+    /// Adds other topics.
+    pub fn add(&mut self, other: &Created) {
+        match (&mut *self, other) {
+            (Created::Named(own), Created::Named(more)) if own.len() + more.len() <= MAX_CREATED => {
+                own.extend(more.iter().cloned());
+            }
+            _ => *self = Created::Many,
+        }
+    }
+}
 
 /// A snapshot of all topics, or of those that have changed.
 pub struct Snapshot {
@@ -49,6 +75,8 @@ pub struct Topics {
     generation: AtomicU64,
     /// Like `generation`, modified only under the lock of `version`.
     recent: Mutex<Recent>,
+    /// A topic is added only once it can be found in the table.
+    created: Mutex<Created>,
     journal: Mutex<Journal>,
     pub(crate) usage: Usage,
     system: Vec<String>,
@@ -107,6 +135,7 @@ impl Topics {
             version: Mutex::new(DataVersion { counter: 0, state_version: 0, timestamp: now_ms }),
             generation: AtomicU64::new(1),
             recent: Mutex::default(),
+            created: Mutex::new(Created::NONE),
             journal: Mutex::new(journal),
             system: names,
         })
@@ -205,6 +234,7 @@ impl Topics {
             drop_messages().and_then(|()| journal.append::<TopicConfig>([(topic, None)].into_iter()));
         if let Err(e) = removed {
             self.table.write().insert(topic.to_owned(), old);
+            self.on_created(topic);
             self.changed([topic.to_owned()], now_ms);
             return Err(e);
         }
@@ -223,11 +253,20 @@ impl Topics {
         let mut table = self.table.write();
         for topic in topics {
             let old = table.insert(topic.topic_name.clone(), topic.clone());
+            if old.is_none() {
+                self.on_created(&topic.topic_name);
+            }
             self.usage.replace(
                 &topic.topic_name,
                 old.as_deref().map(Size::of_topic).unwrap_or_default(),
                 Size::of_topic(&topic),
             );
+        }
+    }
+
+    fn on_created(&self, topic: &str) {
+        if !topic.starts_with(names::RETRY_PREFIX) {
+            self.created.lock().add(&Created::Named([topic.to_owned()].into()));
         }
     }
 
@@ -283,6 +322,11 @@ impl Topics {
         self.table.read().values().any(|topic| test(topic))
     }
 
+    /// Returns the names of the topics that pass a test.
+    pub fn names_where(&self, test: impl Fn(&TopicConfig) -> bool) -> BTreeSet<String> {
+        self.table.read().iter().filter(|(_, topic)| test(topic)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// Starts a new generation, as if the topic had changed.
     pub fn touch(&self, topic: &str, now_ms: i64) {
         self.changed([topic.to_owned()], now_ms);
@@ -306,6 +350,16 @@ impl Topics {
             }
         }
         Some(Snapshot { generation: self.generation(), version: *version, topics, deleted: Some(deleted) })
+    }
+
+    /// Returns the topics that were created since the last call.
+    pub fn take_created(&self) -> Created {
+        std::mem::replace(&mut self.created.lock(), Created::NONE)
+    }
+
+    /// Returns whether [`Topics::take_created`] would return any.
+    pub fn has_created(&self) -> bool {
+        *self.created.lock() != Created::NONE
     }
 
     /// Returns the number of topics.

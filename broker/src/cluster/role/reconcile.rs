@@ -10,6 +10,7 @@ use protocol::names::{HIDDEN_TOPICS, LITE_TOPIC};
 use tracing::warn;
 
 use super::RoleContext;
+use crate::base::offsets::Queues;
 use crate::catalog::tables::topics::read_write_topic;
 use crate::messaging::mqtt;
 
@@ -24,11 +25,13 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
     if !context.repairs.awaits_copy_of("topics") {
         restore_topics(context);
     }
-    let clamped = clamp_offsets(context);
+
+    let is_in_doubt = context.may_lack_tail.swap(false, Ordering::SeqCst) || is_lossy_election(context);
+    let follows_log = context.failover.is_some() && context.role.link().applied.is_current() && !is_in_doubt;
+    let clamped = clamp_offsets(context, if follows_log { Suspects::Unlogged } else { Suspects::All });
 
     // The stored offsets lag behind running consumers, so these can be past the end of the log even if none was clamped.
-    let may_lack_tail =
-        context.may_lack_tail.swap(false, Ordering::SeqCst) || clamped > 0 || is_lossy_election(context);
+    let may_lack_tail = is_in_doubt || clamped > 0;
     let is_restored = crate::cluster::archive::tables::is_just_restored(context, log_end);
     context.mqtt.truncations.begin_generation(context, (may_lack_tail || is_restored).then_some(log_end));
 
@@ -58,11 +61,18 @@ fn is_lossy_election(context: &RoleContext) -> bool {
     assignment.is_some_and(|assignment| assignment.possible_loss)
 }
 
+/// The offsets that may be past the end of their queues.
+enum Suspects {
+    All,
+    /// An offset that came through the log follows the messages before it, so a failover need not look at it.
+    Unlogged,
+}
+
 /// Clamps offsets that are past the end of their queue, which would skip the next messages. Returns how many there
 /// were.
-fn clamp_offsets(context: &RoleContext) -> usize {
+fn clamp_offsets(context: &RoleContext, suspects: Suspects) -> usize {
     let mut ahead = Vec::new();
-    context.offsets.visit(|key, queues| {
+    let check = |key: &str, queues: &Queues| {
         let Some((topic, _)) = key.rsplit_once('@') else { return };
         // The slots of lite topics are spread over several keys.
         let topic = if topic.starts_with(LITE_TOPIC) { LITE_TOPIC } else { topic };
@@ -70,7 +80,12 @@ fn clamp_offsets(context: &RoleContext) -> usize {
             let end = context.store.queue(topic, *id as u32).map_or(0, |queue| queue.next() as i64);
             ahead.extend((*offset > end).then(|| (key.to_owned(), *id, end)));
         }
-    });
+    };
+    match suspects {
+        Suspects::All => context.offsets.visit(check),
+        Suspects::Unlogged => context.offsets.visit_unlogged(check),
+    }
+
     if let Some((key, queue, end)) = ahead.first() {
         let offsets = ahead.len();
         warn!(

@@ -301,6 +301,8 @@ fn assume_role(context: &Arc<RoleContext>, request: RoleRequest) -> io::Result<O
     match request.target_role {
         TargetRole::Master => {
             replay::prepare_as_master(context)?;
+            let applied = &context.role.link().applied;
+            applied.on_log_continued(context.store.written());
             // Count slaves as missing from now, not from the end of the last generation.
             context.role.master().reset();
             promotion::begin_epoch(context, request.grant.epoch)?;
@@ -314,6 +316,11 @@ fn assume_role(context: &Arc<RoleContext>, request: RoleRequest) -> io::Result<O
                     context.metadata.enable(&context.offsets);
                 }
                 reconcile::reconcile_with_log(context)?;
+            }
+
+            // From here on, an elected master's tables are authoritative for the group.
+            if context.failover.is_some() {
+                applied.set_current(true);
             }
         }
         TargetRole::Slave { .. } => replay::prepare_as_slave(context)?,

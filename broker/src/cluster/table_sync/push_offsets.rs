@@ -2,12 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use client::broker::Queue;
+use client::broker::{self, Queue};
 use client::{Client, RequestError, replica};
+use futures::future::try_join_all;
 use tracing::debug;
 
-use crate::base::offsets::Queues;
+use crate::base::offsets::{Queues, key};
+use crate::catalog::replay;
 use crate::catalog::state::Catalog;
+use crate::log::role::link::SlaveLink;
+
+/// Maximum number of offsets that are queried at once.
+const MAX_QUERIES: usize = 64;
 
 /// An offset to send to the master.
 #[derive(Debug, PartialEq, Eq)]
@@ -16,6 +22,49 @@ struct Push<'a> {
     group: &'a str,
     queue: i32,
     offset: i64,
+}
+
+/// Settles the local commits of a slave whose other offsets are current: the later of its offset and the master's wins on
+/// both. It must run on the task that applies the log.
+///
+/// # Errors
+/// The master did not respond. It is safe to repeat the call.
+pub(crate) async fn settle(catalog: &Catalog, link: &SlaveLink, client: &Client) -> Result<(), RequestError> {
+    let local = link.local_offsets.all();
+    let master_offsets = query(client, &local).await?;
+    push(catalog, client, &local, &master_offsets).await?;
+
+    for (key, mut queues) in master_offsets {
+        let (topic, group) = key.rsplit_once('@').expect("the key was joined from both");
+        // An offset that the log has brought meanwhile may be newer than the response.
+        queues
+            .retain(|queue, _| catalog.offsets.get(group, topic, *queue) == local[&key].get(queue).copied());
+        replay::put_offsets(catalog, &key, &queues);
+    }
+    link.local_offsets.forget(&local);
+    Ok(())
+}
+
+/// Returns the master's offsets in the queues of the local commits.
+async fn query(
+    client: &Client,
+    local: &BTreeMap<String, Queues>,
+) -> Result<BTreeMap<String, Queues>, RequestError> {
+    let mut found: BTreeMap<String, Queues> = BTreeMap::new();
+    for commits in decide_pushes(local, &BTreeMap::new()).chunks(MAX_QUERIES) {
+        let mut queries = Vec::new();
+        for commit in commits {
+            let queue = Queue { topic: commit.topic, id: commit.queue };
+            queries.push(broker::consumer_offset(client, commit.group, queue));
+        }
+
+        for (commit, offset) in commits.iter().zip(try_join_all(queries).await?) {
+            if let Some(offset) = offset {
+                found.entry(key(commit.topic, commit.group)).or_default().insert(commit.queue, offset);
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Sends the offsets that are ahead of the master's. With a fixed (not elected) master, waits for each response.

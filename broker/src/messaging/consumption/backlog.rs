@@ -18,6 +18,8 @@ use crate::messaging::subscriptions::read_history;
 
 /// Maximum number of waiting queues that are watched per consumer group.
 const MAX_STALLS: usize = 1024;
+/// A scan ends with the group that takes it past this many subscriptions. The next one continues from there.
+const MAX_SCANNED: usize = 16_384;
 
 /// One consumer group on this broker.
 pub struct Backlog {
@@ -121,8 +123,9 @@ impl Backlog {
     }
 }
 
-/// Observes all running groups, so that their stalls have a duration when an administrator asks.
-pub fn scan(context: &ConsumptionContext, now: Instant) {
+/// Observes the running groups from `first` on, so that their stalls have a duration when an administrator asks. Returns
+/// where the next scan begins.
+pub fn scan(context: &ConsumptionContext, first: &str, now: Instant) -> String {
     let mut running = BTreeSet::from_iter(context.clients.consumer_groups());
     read_history::expire_readers(context, |group| running.contains(group));
 
@@ -135,10 +138,22 @@ pub fn scan(context: &ConsumptionContext, now: Instant) {
     running.retain(|_| context.role.is_master());
 
     context.stalls.retain(|group| running.contains(group));
-    for group in &running {
-        Backlog::observe(context, group, now);
-        skipped::notify_stopped_consumers(context, group);
+    running.iter().for_each(|group| skipped::notify_stopped_consumers(context, group));
+    observe_in_turn(&running, first, |group| Backlog::observe(context, group, now).topics.len())
+}
+
+/// Calls `observe`, which returns a group's number of subscriptions, up to [`MAX_SCANNED`]. Returns the group whose turn
+/// is next.
+fn observe_in_turn(groups: &BTreeSet<String>, first: &str, mut observe: impl FnMut(&str) -> usize) -> String {
+    let (earlier, later): (Vec<_>, Vec<_>) = groups.iter().partition(|group| group.as_str() < first);
+    let mut scanned = 0;
+    for group in later.into_iter().chain(earlier) {
+        if scanned >= MAX_SCANNED {
+            return group.clone();
+        }
+        scanned += observe(group).max(1);
     }
+    String::new()
 }
 
 /// Returns whether a group's connected consumers are known not to read a topic.
@@ -154,7 +169,29 @@ pub fn is_abandoned(
 
     !(topic.starts_with(RETRY_PREFIX)
         || connected.subscription_table.is_empty()
-        || context.clients.subscribers(group, topic) > 0
+        || context.clients.has_subscriber(group, topic)
         || context.pop.has_consumers(topic, group)
         || (may_assign && context.readers.has_topic(group, topic)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scans_are_bounded_and_reach_every_group_in_turn() {
+        let groups = BTreeSet::from(["A", "B", "C"].map(str::to_owned));
+        for (subscriptions, expected) in [(1, ["ABC", "ABC", "ABC"]), (MAX_SCANNED / 2, ["AB", "CA", "BC"])] {
+            let mut first = String::new();
+            let scans = [(); 3].map(|()| {
+                let mut observed = String::new();
+                first = observe_in_turn(&groups, &first, |group| {
+                    observed.push_str(group);
+                    subscriptions
+                });
+                observed
+            });
+            assert_eq!(scans, expected);
+        }
+    }
 }

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::message::{NewRecord, Record};
 use protocol::names::{MAX_RETRY_TOPIC, retry_topic};
-use protocol::pop::Source;
+use protocol::pop::{Source, possible_origins};
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use remoting::ticks;
 use store::{Batch, Purpose, Queue, RoleGeneration};
@@ -92,19 +92,19 @@ pub fn copy_all(context: &ConsumptionContext, generation: RoleGeneration) -> Vec
     let reads_pull_retries =
         |group: &str| context.clients.subscription(group, &retry_topic(group)).flatten().is_some();
 
-    for (group, topic) in context.clients.push_subscriptions() {
-        // A retry topic has no POP retry topics; `Source::topic` would return the topic itself.
-        if Source::of(&topic) != Source::Topic {
-            continue;
-        }
-
-        let names = Source::RETRIES.map(|source| source.topic(&topic, &group));
-        // A remoting consumer in POP mode reads both kinds.
-        if names.iter().any(|name| context.topics.get(name).is_some())
-            && reads_pull_retries(&group)
-            && context.pop.is_abandoned(&topic, &group)
+    // There are far fewer POP retry topics than subscriptions.
+    for (name, _) in context.store.topics() {
+        // A retry topic has no POP retry topics.
+        for (group, topic) in possible_origins(&name).filter(|(_, topic)| Source::of(topic) == Source::Topic)
         {
-            sources.extend(names.map(|name| (group.clone(), name, Reader::Pull)));
+            // A remoting consumer in POP mode reads both kinds.
+            if context.clients.has_push_subscription(group, topic)
+                && context.topics.get(&name).is_some()
+                && reads_pull_retries(group)
+                && context.pop.is_abandoned(topic, group)
+            {
+                sources.insert((group.to_owned(), name.to_string(), Reader::Pull));
+            }
         }
     }
     for (group, topic) in context.pop.subscriptions() {

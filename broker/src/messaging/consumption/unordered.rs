@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use client::topic_settings::unordered_warning;
 use parking_lot::Mutex;
+use protocol::bodies::topic_config::TopicConfig;
 
 use super::ConsumptionContext;
 use crate::catalog::tables::locks;
@@ -36,7 +37,8 @@ impl UnorderedReaders {
 
     /// Returns the warnings to log. Each is returned once, until its cause ends and occurs again.
     pub fn scan(&self, context: &ConsumptionContext, now: Instant) -> Vec<String> {
-        let all = context.pop.subscriptions().into_iter().chain(context.clients.push_subscriptions());
+        let pushed = context.clients.push_subscriptions(&context.topics.names_where(is_fifo));
+        let all = context.pop.subscriptions().into_iter().chain(pushed);
         let found: BTreeMap<_, _> = all
             .filter_map(|(group, topic)| {
                 grace_period(context, &group, &topic, now).map(|grace| ((group, topic), grace))
@@ -58,10 +60,16 @@ impl UnorderedReaders {
     }
 }
 
+fn is_fifo(topic: &TopicConfig) -> bool {
+    topic.message_type() == Some("FIFO")
+}
+
 /// Returns how long a group's current state must last before it is reported, or `None` if the order is not at risk.
 fn grace_period(context: &ConsumptionContext, group: &str, topic: &str, now: Instant) -> Option<Duration> {
-    let is_fifo = context.topics.get(topic)?.message_type() == Some("FIFO");
-    if !is_fifo || !context.role.is_master() || context.locks.holds_any(group, now) {
+    if !is_fifo(&*context.topics.get(topic)?)
+        || !context.role.is_master()
+        || context.locks.holds_any(group, now)
+    {
         return None;
     }
 

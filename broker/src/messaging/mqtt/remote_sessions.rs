@@ -1,6 +1,7 @@
 //! Asks the home group how far persistent sessions have read this broker group's log. Sessions read only from disk, so a
 //! log that starts from the archive must begin before that, and a full disk must keep the rest.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use client::mqtt;
@@ -10,11 +11,12 @@ use tokio::time::sleep;
 
 use super::{MqttContext, Unread, read};
 use crate::base::clock::blocking;
-use crate::log::peers::Peers;
+use crate::log::peers::{MASTERS_PER_ROUND, Peers};
 
-/// Time between two rounds. The home group looks at all its sessions for each.
+/// Time between two rounds, per [`MASTERS_PER_ROUND`] masters that they ask. The home group looks at all its sessions for
+/// each. An older result only makes a new replica copy more of the log.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Time until a round is repeated that had no result.
+/// The same after a round that had no result.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// For how long a home group that the name servers no longer list counts as down, and not as removed.
 const MAX_ABSENCE: Duration = Duration::from_secs(24 * 3600);
@@ -32,21 +34,30 @@ pub async fn run(context: &MqttContext, peers: &Peers) {
     let mut home = None;
     loop {
         let is_needed = context.live.load().archive.location.is_set() || context.store.awaits_consumers();
-        let unread = if is_needed { round(context, peers, &mut home).await } else { None };
+        // A session that subscribes after this round starts there, or later.
+        let end = context.store.readable_end();
+        let groups = if is_needed { peers.groups(context).await } else { None };
+        let periods = groups.as_ref().map_or(0, BTreeMap::len).div_ceil(MASTERS_PER_ROUND).max(1) as u32;
+        let unread = match groups {
+            Some(groups) => round(context, peers, groups, end, &mut home).await,
+            None => None,
+        };
 
         *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
         // While the disk needs space, each result lets it delete more.
         let is_urgent = context.store.needs_space() && context.store.awaits_consumers();
-        sleep(if unread.is_some() && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
+        sleep(periods * if unread.is_some() && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
     }
 }
 
 /// Asks all other masters. Returns `None` if one that may be the home group's does not respond.
-async fn round(context: &MqttContext, peers: &Peers, home: &mut Option<Home>) -> Option<Unread> {
-    // A session that subscribes after this round starts there, or later.
-    let end = context.store.readable_end();
-
-    let groups = peers.groups(context).await?;
+async fn round(
+    context: &MqttContext,
+    peers: &Peers,
+    groups: BTreeMap<String, Option<String>>,
+    end: u64,
+    home: &mut Option<Home>,
+) -> Option<Unread> {
     if home
         .as_ref()
         .is_some_and(|home| !groups.contains_key(&home.name) && home.seen_at.elapsed() < MAX_ABSENCE)

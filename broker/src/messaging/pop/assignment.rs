@@ -157,7 +157,7 @@ fn assign(
         None => (context.config.pop.default_mode, 0),
     };
 
-    let chosen = decide(r, mode, neighbours, &context.clients.consumer_ids(&r.consumer_group), queues)?;
+    let chosen = decide(r, mode, neighbours, &context.clients.consumer_list(&r.consumer_group).ids, queues)?;
     let assignment = |message_queue| MessageQueueAssignment { attachments: None, message_queue, mode };
     Some(MessageQueueAssignments { message_queue_assignments: chosen.into_iter().map(assignment).collect() })
 }

@@ -1,13 +1,16 @@
 //! Copies start times from the masters of the other broker groups (GET_SUBSCRIPTIONS). A broker group that is added
 //! later, that gets a topic later, or that was down when a consumer group started, learns here that the group is not new.
 //! It needs neither the operator nor a running consumer for that.
+//!
+//! A master asks all others while it, or one of its topics, is new. Otherwise it asks [`MASTERS_PER_ROUND`] in turn, so
+//! that an idle master costs the same in a cluster of any size. Masters also pass on what they have copied.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use client::replica;
+use client::{Client, RequestError, replica};
 use futures::future::join_all;
-use protocol::bodies::subscriptions::{StartTime, SubscriptionCursor, SubscriptionPage};
+use protocol::bodies::subscriptions::{StartTime, SubscriptionCursor, SubscriptionPage, SubscriptionQuery};
 use protocol::names::is_system_group;
 use remoting::ticks;
 use tokio::time::sleep;
@@ -16,12 +19,16 @@ use tracing::debug;
 use super::start_time;
 use crate::base::clock::{blocking, now_ms};
 use crate::catalog::state::Catalog;
-use crate::log::peers::Peers;
+use crate::catalog::tables::topics::Created;
+use crate::log::peers::{MASTERS_PER_ROUND, Peers};
 
 /// Time between two rounds.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How often a round is repeated after a failure, or is started early for a new topic.
 const SHORT_INTERVAL: Duration = Duration::from_secs(1);
+/// For how long a new master, or one with a new topic, asks all others in each round. Clients keep a route for 30 s, so
+/// a consumer group can still start on the other masters alone.
+const ASK_ALL_FOR: Duration = Duration::from_secs(35);
 /// How long a master that rejected the request is left alone. Java brokers log every rejection.
 const REJECTED_PAUSE: Duration = Duration::from_secs(60);
 /// For how long a new master gives new consumer groups all its messages, while other masters do not respond.
@@ -31,12 +38,28 @@ const MAX_UNINFORMED: Duration = Duration::from_secs(60);
 const TOLERANCE_MS: i64 = 10_000;
 
 /// What has been copied from one other broker group.
-#[derive(Default)]
 struct Source {
+    /// The address of its master at the last lookup.
+    master: Option<String>,
     cursor: SubscriptionCursor,
-    /// Topics whose start times were left out, because this broker does not have them.
-    missing_topics: BTreeSet<String>,
+    /// The start times of these topics before the cursor were left out, or were deleted with the topic.
+    new_topics: Created,
     paused_until: Option<Instant>,
+}
+
+/// The other broker groups, and the order in which they are asked.
+#[derive(Default)]
+struct Sources {
+    by_name: BTreeMap<String, Source>,
+    /// Those that have not had their turn since the last lookup.
+    turns: VecDeque<String>,
+}
+
+/// The masters that a round asks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    All,
+    NextInTurn,
 }
 
 /// Copies start times until it is cancelled.
@@ -44,127 +67,169 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
     let began = Instant::now();
     catalog.uninformed.set(Some(now_ms()));
 
-    let mut sources: BTreeMap<String, Source> = BTreeMap::new();
-    let mut known_offsets = 0;
-    let mut known_removals = 0;
+    let mut sources = Sources::default();
+    let mut ask_all_until = began + ASK_ALL_FOR;
+    let mut is_waiting = true;
     loop {
-        let offsets = catalog.offsets.count();
-        if offsets != known_offsets {
-            blocking(|| record_established(catalog));
-            known_offsets = offsets;
+        record_established(catalog);
+
+        let created = catalog.topics.take_created();
+        if created != Created::NONE {
+            sources.by_name.values_mut().for_each(|source| source.new_topics.add(&created));
+            ask_all_until = Instant::now() + ASK_ALL_FOR;
         }
 
-        // A topic that is created again needs the start times that were already copied once.
-        let removals = catalog.offsets.subscriptions.removed_topics();
-        if removals != known_removals {
-            sources.clear();
-            known_removals = removals;
-        }
-
-        let topics = catalog.topics.generation();
-        let is_complete = round(catalog, peers, &mut sources).await;
-        let is_waiting = !is_complete && began.elapsed() < MAX_UNINFORMED;
+        let reach = if is_waiting || Instant::now() < ask_all_until { Reach::All } else { Reach::NextInTurn };
+        let is_complete = round(catalog, peers, &mut sources, reach).await;
+        is_waiting = !is_complete && began.elapsed() < MAX_UNINFORMED;
         if !is_waiting {
             catalog.uninformed.set(None);
         }
 
         let ended = Instant::now();
         sleep(SHORT_INTERVAL).await;
-        while !is_waiting && ended.elapsed() < INTERVAL && catalog.topics.generation() == topics {
+        while !is_waiting && ended.elapsed() < INTERVAL && !catalog.topics.has_created() {
             ticks::next(SHORT_INTERVAL).await;
         }
     }
 }
 
-/// Gives a start time to the groups that have offsets but none, so that other broker groups can copy it.
+/// Gives a start time to the groups that got their first offset without one, so that other broker groups can copy it.
 fn record_established(catalog: &Catalog) {
-    let mut keys = Vec::new();
-    catalog.offsets.visit(|key, _| keys.push(key.to_owned()));
-
-    let pairs = keys.iter().filter_map(|key| key.rsplit_once('@'));
-    let missing = pairs.filter(|(topic, group)| catalog.offsets.subscriptions.start(group, topic).is_none());
-    for (topic, group) in missing {
-        // The offsets may have been deleted since they were listed.
-        if catalog.offsets.has_any(group, topic) && !is_system_group(group) {
-            start_time::record(catalog, group, topic, StartTime::FIRST);
+    blocking(|| {
+        let keys = catalog.offsets.take_new_keys();
+        let pairs = keys.iter().filter_map(|key| key.rsplit_once('@'));
+        let missing =
+            pairs.filter(|(topic, group)| catalog.offsets.subscriptions.start(group, topic).is_none());
+        for (topic, group) in missing {
+            // The offsets may have been deleted since they were listed.
+            if catalog.offsets.has_any(group, topic) && !is_system_group(group) {
+                start_time::record(catalog, group, topic, StartTime::FIRST);
+            }
         }
-    }
+    });
 }
 
-/// Copies from all other masters at once. Returns whether each of them has responded.
-async fn round(catalog: &Catalog, peers: &Peers, sources: &mut BTreeMap<String, Source>) -> bool {
-    let Some(groups) = peers.groups(catalog).await else { return false };
-    sources.retain(|name, _| groups.contains_key(name));
-    groups.keys().for_each(|name| _ = sources.entry(name.clone()).or_default());
+/// Copies from several masters at once. Returns whether each of them has responded.
+async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: Reach) -> bool {
+    if sources.needs_lookup(reach) {
+        let Some(groups) = peers.groups(catalog).await else { return false };
+        sources.on_lookup(&catalog.config.name, groups);
+    }
 
-    let copies = sources
-        .values_mut()
-        .zip(groups.values())
-        .map(|(source, master)| async move { source.copy(catalog, peers, master.as_deref()?).await });
+    let copies = sources.take_turns(reach).map(|source| source.copy(catalog, peers));
     join_all(copies).await.iter().all(Option::is_some)
 }
 
+impl Sources {
+    /// The response of a name server grows with the cluster, so one lookup serves a turn of every broker group.
+    fn needs_lookup(&self, reach: Reach) -> bool {
+        reach == Reach::All || self.turns.is_empty()
+    }
+
+    fn on_lookup(&mut self, own_name: &str, groups: BTreeMap<String, Option<String>>) {
+        self.by_name.retain(|name, _| groups.contains_key(name));
+        for (name, master) in groups {
+            self.by_name.entry(name).or_insert_with(Source::new).master = master;
+        }
+
+        // Each master begins after its own name, so that they do not all ask the same one.
+        self.turns = self.by_name.keys().cloned().collect();
+        self.turns.rotate_left(self.turns.partition_point(|name| name.as_str() < own_name));
+    }
+
+    fn take_turns(&mut self, reach: Reach) -> impl Iterator<Item = &mut Source> {
+        let count = match reach {
+            Reach::All => self.turns.len(),
+            Reach::NextInTurn => self.turns.len().min(MASTERS_PER_ROUND),
+        };
+        let names = Vec::from_iter(self.turns.drain(..count));
+        self.by_name.iter_mut().filter_map(move |(name, source)| names.contains(name).then_some(source))
+    }
+}
+
 impl Source {
-    /// Copies the new start times of one master. Returns `None` if it does not respond.
-    async fn copy(&mut self, catalog: &Catalog, peers: &Peers, master: &str) -> Option<()> {
-        if self.paused_until.is_some_and(|until| Instant::now() < until) {
-            return Some(());
-        }
-        if self.missing_topics.iter().any(|topic| catalog.topics.get(topic).is_some()) {
-            *self = Source::default();
-        }
-
-        let client = peers.connect(master).await?;
-        loop {
-            let requested_ms = now_ms();
-            let page = match replica::subscription_page(&client, self.cursor).await {
-                Ok(page) => page,
-                Err(e) => {
-                    debug!(master, "start times not copied: {e}");
-                    e.response_code()?;
-                    self.paused_until = Some(Instant::now() + REJECTED_PAUSE);
-                    return Some(());
-                }
-            };
-
-            if page.next.process != self.cursor.process {
-                self.missing_topics.clear();
-            }
-            if !page.subscriptions.is_empty() {
-                blocking(|| self.adopt(catalog, &page, requested_ms));
-            }
-            self.cursor = page.next;
-            if !page.has_more {
-                return Some(());
-            }
+    fn new() -> Source {
+        Source {
+            master: None,
+            cursor: SubscriptionCursor::default(),
+            new_topics: Created::NONE,
+            paused_until: None,
         }
     }
 
-    fn adopt(&mut self, catalog: &Catalog, page: &SubscriptionPage, requested_ms: i64) {
-        let subscriptions = &catalog.offsets.subscriptions;
-        let mut has_changed = false;
-        for (key, subscription) in &page.subscriptions {
-            let Some(((topic, group), start)) = key.rsplit_once('@').zip(subscription.start) else {
-                continue;
-            };
-            if catalog.topics.get(topic).is_none() {
-                self.missing_topics.insert(topic.to_owned());
-                continue;
-            }
-
-            let theirs = RemoteStart {
-                start,
-                clock_difference_ms: page.broker_time_ms - requested_ms,
-                deleted_ms: subscriptions.deleted_ms(group),
-            };
-            if let Some(start) = theirs.decide(subscriptions.start(group, topic)) {
-                has_changed |= start_time::record(catalog, group, topic, start);
-            }
+    /// Copies the new start times of one master. Returns `None` if it does not respond.
+    async fn copy(&mut self, catalog: &Catalog, peers: &Peers) -> Option<()> {
+        let master = self.master.as_deref()?;
+        if self.paused_until.is_some_and(|until| Instant::now() < until) {
+            return Some(());
         }
 
-        if has_changed {
-            start_time::save(catalog);
+        let client = peers.connect(master).await?;
+        if let Err(e) = self.copy_from(catalog, &client).await {
+            debug!(master = client.addr(), "start times not copied: {e}");
+            e.response_code()?;
+            self.paused_until = Some(Instant::now() + REJECTED_PAUSE);
         }
+        Some(())
+    }
+
+    async fn copy_from(&mut self, catalog: &Catalog, client: &Client) -> Result<(), RequestError> {
+        let mut query = SubscriptionQuery { starts_only: true, ..SubscriptionQuery::default() };
+        match &self.new_topics {
+            Created::Many => self.cursor = SubscriptionCursor::default(),
+            Created::Named(topics) if topics.is_empty() || self.cursor.after == 0 => {}
+            Created::Named(topics) => {
+                let mut of_topics = SubscriptionQuery { topics: topics.clone(), ..query.clone() };
+                copy_pages(catalog, client, &mut of_topics).await?;
+            }
+        }
+        self.new_topics = Created::NONE;
+
+        query.cursor = self.cursor;
+        let copied = copy_pages(catalog, client, &mut query).await;
+        self.cursor = query.cursor;
+        copied
+    }
+}
+
+/// Copies all pages of a query, and moves its cursor past each.
+async fn copy_pages(
+    catalog: &Catalog,
+    client: &Client,
+    query: &mut SubscriptionQuery,
+) -> Result<(), RequestError> {
+    loop {
+        let requested_ms = now_ms();
+        let page = replica::subscription_page(client, query).await?;
+        if !page.subscriptions.is_empty() {
+            blocking(|| adopt(catalog, &page, requested_ms));
+        }
+
+        query.cursor = page.next;
+        if !page.has_more {
+            return Ok(());
+        }
+    }
+}
+
+fn adopt(catalog: &Catalog, page: &SubscriptionPage, requested_ms: i64) {
+    let subscriptions = &catalog.offsets.subscriptions;
+    let mut has_changed = false;
+    for (key, subscription) in &page.subscriptions {
+        let Some(((topic, group), start)) = key.rsplit_once('@').zip(subscription.start) else { continue };
+        let theirs = RemoteStart {
+            start,
+            clock_difference_ms: page.broker_time_ms - requested_ms,
+            deleted_ms: subscriptions.deleted_ms(group),
+        };
+        if let Some(start) = theirs.decide(subscriptions.start(group, topic)) {
+            has_changed |= start_time::record(catalog, group, topic, start);
+        }
+    }
+
+    if has_changed {
+        start_time::save(catalog);
     }
 }
 
@@ -214,6 +279,33 @@ mod tests {
         for (name, theirs, clock_difference_ms, deleted_ms, stored, expected) in cases {
             let theirs = RemoteStart { start: StartTime::at(theirs), clock_difference_ms, deleted_ms };
             assert_eq!(theirs.decide(stored.map(StartTime::at)), expected.map(StartTime::at), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_round_asks_two_masters_and_one_lookup_serves_a_turn_of_all() {
+        for (others, reach, rounds, expected_lookups, expected_asks) in [
+            (2, Reach::NextInTurn, 30, 30, 30),
+            (20, Reach::NextInTurn, 30, 3, 3),
+            (29, Reach::NextInTurn, 30, 2, 2),
+            (29, Reach::All, 1, 1, 1),
+        ] {
+            let names = Vec::from_iter((0..others).map(|n| format!("g{n}")));
+            let groups = BTreeMap::from_iter(names.iter().map(|name| (name.clone(), Some(name.clone()))));
+
+            let mut sources = Sources::default();
+            let mut lookups = 0;
+            let mut asks = BTreeMap::new();
+            for _ in 0..rounds {
+                if sources.needs_lookup(reach) {
+                    sources.on_lookup("g1a", groups.clone());
+                    lookups += 1;
+                }
+                sources.take_turns(reach).for_each(|it| *asks.entry(it.master.clone()).or_insert(0) += 1);
+            }
+
+            let expected = groups.into_values().map(|master| (master, expected_asks)).collect();
+            assert_eq!((lookups, asks), (expected_lookups, expected), "{others} others, {reach:?}");
         }
     }
 }

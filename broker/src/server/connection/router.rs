@@ -199,7 +199,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             HandlerResult::success()
         }
         RequestCode::GET_CONSUMER_LIST_BY_GROUP => {
-            HandlerResult::body(&clients::consumer_list(broker, &decode(frame)?)?)
+            HandlerResult::bytes(clients::consumer_list(broker, &decode(frame)?)?)
         }
         RequestCode::CHECK_CLIENT_CONFIG => {
             clients::check_config(broker, &decode_body(raw_body)?)?;
@@ -418,8 +418,8 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         RequestCode::GET_ALL_DELAY_OFFSET => HandlerResult::body(&replication::delay_offsets(broker)?),
         RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => HandlerResult::body(&broker.request_modes.all()),
         RequestCode::GET_SUBSCRIPTIONS => {
-            let cursor = decode_body(raw_body)?;
-            blocking(|| HandlerResult::body(&broker.offsets.subscriptions.page(cursor, now_ms())))
+            let query = decode_body(raw_body)?;
+            blocking(|| HandlerResult::body(&broker.offsets.subscriptions.page(&query, now_ms())))
         }
         RequestCode::GET_TIMER_CHECK_POINT => {
             HandlerResult::bytes(replication::timer_checkpoint(broker)?.encode())

@@ -4,7 +4,6 @@
 use std::time::{Duration, Instant};
 
 use protocol::bodies::check_client::CheckClientConfig;
-use protocol::bodies::consumer_list::ConsumerIdList;
 use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData};
 use protocol::bodies::proxied::ProxiedClients;
 use protocol::bodies::topic_config::{TopicConfig, topic_sys_flag};
@@ -130,13 +129,13 @@ pub fn unregister(broker: &Broker, peer: &Peer, r: &UnregisterClient<'_>) {
     broker.clients.unregister(peer, producers, consumers, |g| broker.notifies_consumers(g));
 }
 
-/// Lists the clients of a consumer group.
-pub fn consumer_list(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<ConsumerIdList, ResponseError> {
-    let consumer_id_list = broker.clients.consumer_ids(&r.consumer_group);
-    if consumer_id_list.is_empty() {
+/// Returns the encoded list of the clients of a consumer group.
+pub fn consumer_list(broker: &Broker, r: &ConsumerGroup<'_>) -> Result<Vec<u8>, ResponseError> {
+    let list = broker.clients.consumer_list(&r.consumer_group);
+    if list.ids.is_empty() {
         return Err(ResponseError::failed(format!("no consumer for this group, {}", r.consumer_group)));
     }
-    Ok(ConsumerIdList { consumer_id_list })
+    Ok(list.body.clone())
 }
 
 /// Checks that the broker supports a consumer's filter expression.

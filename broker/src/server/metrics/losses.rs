@@ -25,7 +25,7 @@ impl LossSeries {
     pub fn measure(catalog: &Catalog, limit: usize) -> LossSeries {
         let latest = |count_of: fn(&Subscription) -> Option<LossCount>| {
             let mut all = Vec::new();
-            catalog.offsets.subscriptions.visit(|group, topic, subscription| {
+            catalog.offsets.subscriptions.visit_losses(|group, topic, subscription| {
                 let series = |count| Series { group: group.to_owned(), topic: topic.to_owned(), count };
                 all.extend(count_of(subscription).map(series));
             });

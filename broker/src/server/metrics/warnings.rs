@@ -66,7 +66,7 @@ fn message_warnings(dead_letter_groups: &[String], oldest_open_age: Duration) ->
 /// Returns the `DeletedUnread` warning if a consumer group has lost messages to retention lately.
 fn deleted_unread(broker: &Broker, now_ms: i64) -> Option<Warning> {
     let mut groups = BTreeSet::new();
-    broker.offsets.subscriptions.visit(|group, _, subscription| {
+    broker.offsets.subscriptions.visit_losses(|group, _, subscription| {
         if subscription
             .deleted_unread
             .is_some_and(|count| now_ms - count.last_time_ms < EARLY_DELETION_WARNING_MS)

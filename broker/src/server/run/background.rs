@@ -42,6 +42,8 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
     background.spawn("redirected-connections", moves::run(broker.clone()));
     background.spawn("client-scan", watch_clients(broker.clone()));
     let b = broker.clone();
+    background.spawn("consumer-notifications", async move { b.clients.send_postponed().await });
+    let b = broker.clone();
     background.spawn("lite-expiry", async move { lite::expiry::run(&b.lite_context).await });
     background.spawn("mqtt-maintenance", mqtt::maintenance::run(broker.mqtt_context.clone()));
     background.spawn("offset-replication", replicate_offsets(broker.clone()));
@@ -164,11 +166,12 @@ async fn release_segments(broker: Arc<Broker>) {
 }
 
 async fn watch_clients(broker: Arc<Broker>) {
+    let mut next_group = String::new();
     loop {
         broker.rates.sample(Instant::now(), clock::now_ms());
         clock::blocking(|| {
             broker.stats.sample(&broker, Instant::now());
-            backlog::scan(&broker.consumption_context, Instant::now());
+            next_group = backlog::scan(&broker.consumption_context, &next_group, Instant::now());
             metrics::warnings::refresh(&broker, clock::now_ms());
         });
 

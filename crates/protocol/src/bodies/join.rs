@@ -21,6 +21,10 @@ pub struct JoinReply {
     /// The size of the master's segments.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub segment_bytes: Option<u64>,
+    /// Identifies the tables from which the master's tables derive through the log alone. A slave with another lineage
+    /// must copy them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<u64>,
 }
 
 /// GET_LOG_RANGE (19020): requests a commit log range from another replica. The response is the longest prefix that the

@@ -1,7 +1,7 @@
 //! What a broker group stores about one consumer group on one topic, besides its offsets (GET_SUBSCRIPTIONS, a Gantry
 //! extension). Brokers use the same form in their table, their log and the archive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -133,8 +133,21 @@ impl LossCount {
     }
 }
 
-/// The body of the request: a place in the order in which a broker's subscriptions got their start times. The default
-/// is the beginning.
+/// The body of the request. A broker may ignore the filters, and respond with more.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SubscriptionQuery {
+    #[serde(flatten)]
+    pub cursor: SubscriptionCursor,
+    /// Asks for nothing but start times.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub starts_only: bool,
+    /// Asks only for these topics, unless there are none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub topics: BTreeSet<String>,
+}
+
+/// A place in the order in which a broker's subscriptions got their start times. The default is the beginning.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionCursor {
@@ -160,6 +173,7 @@ pub struct SubscriptionPage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::JsonBody;
 
     #[test]
     fn each_removed_broker_group_counts_once_with_its_last_figures() {
@@ -174,5 +188,15 @@ mod tests {
             });
         assert_eq!(totals, [[110, 5], [110, 5], [111, 5], [121, 0]]);
         assert_eq!(subscription.skipped, None);
+    }
+
+    #[test]
+    fn a_query_and_a_plain_cursor_are_read_as_each_other() {
+        let cursor = SubscriptionCursor { process: u64::MAX >> 1, after: 7 };
+        let query = SubscriptionQuery { cursor, starts_only: true, topics: ["T".to_owned()].into() };
+        assert_eq!(serde_json::from_slice::<SubscriptionCursor>(&query.encode()).unwrap(), cursor);
+
+        let unfiltered = SubscriptionQuery { cursor, ..SubscriptionQuery::default() };
+        assert_eq!(SubscriptionQuery::decode(&serde_json::to_vec(&cursor).unwrap()), Ok(unfiltered));
     }
 }

@@ -63,6 +63,7 @@ impl Inner {
         }
 
         member.topics = sent.iter().map(|subscription| subscription.topic.clone()).collect();
+        let is_listed = known.as_ref().is_some_and(|known| known.client_id == member.client_id);
         let joining = member.renew_or_reserve(budget, name, known)?;
         let group = self.consumers.entry(name.clone()).or_insert_with(|| Consumers {
             consume_type: data.consume_type,
@@ -70,8 +71,11 @@ impl Inner {
             from_where: data.consume_from_where,
             subscriptions: BTreeMap::new(),
             members: HashMap::new(),
+            list: None,
+            paused_until: None,
             reservation: Reservation::default(),
         });
+        group.list.take_if(|_| !is_listed);
 
         let bytes = group.bytes_with(sent);
         if let Err(error) = budget.resize(&mut group.reservation, bytes) {

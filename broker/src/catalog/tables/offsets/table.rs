@@ -10,6 +10,9 @@ use crate::base::offsets::Queues;
 use crate::base::share::Holder;
 use crate::base::tenant::Tenant;
 
+/// Maximum number of new keys that are remembered.
+const MAX_NEW_KEYS: usize = 65_536;
+
 type Index = BTreeSet<(Box<str>, Box<str>)>;
 
 #[derive(Default)]
@@ -18,6 +21,8 @@ pub(super) struct Table {
     entries: HashMap<String, (Queues, Holder)>,
     by_topic: Index,
     by_group: Index,
+    /// The keys that were added since [`Table::take_new_keys`]. `None` stands for all keys.
+    new_keys: Option<Vec<String>>,
     /// Total number of offsets across all entries.
     pub count: Arc<AtomicUsize>,
     /// The offsets of an entry count against the user that last added one.
@@ -60,6 +65,11 @@ impl Table {
             self.by_group.insert((group.into(), topic.into()));
         }
 
+        self.new_keys.take_if(|keys| keys.len() == MAX_NEW_KEYS);
+        if let Some(keys) = &mut self.new_keys {
+            keys.push(key.clone());
+        }
+
         self.count.fetch_add(queues.len(), Relaxed);
         let holder = Tenant::holder_of_new(group_of(&key));
         self.shares.add(holder, queues.len());
@@ -75,6 +85,10 @@ impl Table {
         }
         self.count.fetch_sub(queues.len(), Relaxed);
         Some(queues)
+    }
+
+    pub fn take_new_keys(&mut self) -> Vec<String> {
+        self.new_keys.replace(Vec::new()).unwrap_or_else(|| self.entries.keys().cloned().collect())
     }
 
     /// Returns the topics of a group, sorted.

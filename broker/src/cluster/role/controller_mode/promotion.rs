@@ -29,9 +29,8 @@ pub fn begin_epoch(context: &Arc<RoleContext>, epoch: u64) -> io::Result<()> {
     let epoch = Epoch { epoch, begin: store.written() };
     store.record_epoch(epoch).map_err(io::Error::other)?;
 
-    // From here on, this log and these tables are authoritative for the group.
+    // From here on, this log is authoritative for the group.
     failover.set_caught_up(true);
-    context.role.link().applied.set_current(true);
 
     let weak_context = Arc::downgrade(context);
     confirmer.begin(SyncSet::new(failover.member, epoch, Instant::now()), move |confirmed| {

@@ -84,7 +84,8 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
         seed_from_java(context, link, &client, bounds).await?;
     }
 
-    if elected.is_some() && link.applied.is_current() && link.local_offsets.is_empty() {
+    link.applied.on_join(master.gantry.as_ref().and_then(|gantry| gantry.lineage));
+    if elected.is_some() && link.applied.is_current() {
         blocking(|| drop_deleted(context, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
     } else {
         sync_all(context, &context.repairs, link, &client, master.gantry.as_ref(), bounds.end).await?;

@@ -1,5 +1,5 @@
-//! Periodic requests from a replicating slave to its master: fetches the log bounds to measure lag, syncs the tables,
-//! and pushes locally committed offsets.
+//! Periodic requests from a replicating slave to its master: fetches the log bounds to measure lag, pushes locally
+//! committed offsets, and syncs the tables unless the log keeps them current.
 
 use std::time::{Duration, Instant};
 
@@ -15,15 +15,13 @@ use super::join::{Joined, exchange_identities};
 use super::logging::StateLogger;
 use super::{Attempt, SlaveContext};
 use crate::cluster::followed_log::Kind;
-use crate::cluster::table_sync::{MissingEntries, SyncError, sync_all, sync_offsets};
+use crate::cluster::table_sync::{MissingEntries, SyncError, push_offsets, sync_all, sync_offsets};
 use crate::log::role::link::SlaveLink;
 
 /// Interval for fetching the master's log bounds.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval for syncing the tables from a Gantry master.
+/// Interval for syncing the tables from a Gantry master, until they are current.
 const TABLE_SYNC_INTERVAL: Duration = Duration::from_secs(60);
-/// Maximum topics plus groups for which tables are synced even though the log keeps them current.
-const MAX_COMPARED: usize = 20_000;
 /// Interval for syncing the tables from a Java master, whose log has no table changes.
 const JAVA_TABLE_SYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for pushing locally committed offsets to the master.
@@ -47,6 +45,8 @@ pub(super) async fn poll_loop(master: &Attempt<'_>, joined: &Joined, logger: &mu
     let mut tables = every(tables);
     let mut pushes = every(PUSH_INTERVAL);
     let mut positions = every(PROBE_INTERVAL);
+    // Consumers may have committed here while there was no master.
+    pushes.reset_immediately();
 
     let mut java = JavaMaster::default();
     let mut last_error = None;
@@ -66,7 +66,7 @@ pub(super) async fn poll_loop(master: &Attempt<'_>, joined: &Joined, logger: &mu
                 }
             }
             _ = probes.tick() => lag.probe(master).await.map(|now| in_sync = now),
-            _ = tables.tick(), if needs_tables(context, link) => master.poll_tables().await,
+            _ = tables.tick(), if !link.applied.is_current() => master.poll_tables().await,
             _ = positions.tick(), if joined.kind == Kind::Java => master.poll_position(&mut java).await,
             _ = pushes.tick(), if !link.local_offsets.is_empty() => master.poll_offsets(joined.absent).await,
         };
@@ -83,14 +83,6 @@ pub(super) async fn poll_loop(master: &Attempt<'_>, joined: &Joined, logger: &mu
             Err(PollError::MasterChanged(e)) => return e,
         }
     }
-}
-
-/// Returns whether the periodic table sync is worthwhile. An elected master's log carries every change, so the sync
-/// only undoes changes that were never acknowledged. It is skipped for large tables, because comparing them blocks the
-/// stream.
-fn needs_tables(context: &SlaveContext, link: &SlaveLink) -> bool {
-    let is_current = context.failover.is_some() && link.applied.is_current();
-    !is_current || context.topics.len() + context.groups.len() <= MAX_COMPARED
 }
 
 /// Reason why a periodic request to the master failed.
@@ -153,7 +145,11 @@ impl Attempt<'_> {
 
     async fn poll_offsets(&self, absent: MissingEntries) -> Result<(), PollError> {
         let (client, _) = self.connect_checked().await?;
-        sync_offsets(self.context, self.link, &client, absent).await?;
+        if self.link.applied.is_current() {
+            push_offsets::settle(self.context, self.link, &client).await?;
+        } else {
+            sync_offsets(self.context, self.link, &client, absent).await?;
+        }
         Ok(())
     }
 }

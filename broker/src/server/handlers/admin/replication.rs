@@ -67,8 +67,9 @@ pub fn exchange_ha_info(
         let dropped = broker.store.dropped();
         let tables_damaged = !broker.repairs.damaged_tables().is_empty();
         let claim = broker.archive.record().token();
+        let lineage = Some(broker.role.link().applied.lineage());
         let segment_bytes = Some(broker.store.segment_bytes());
-        let reply = JoinReply { dropped, elected, tables_damaged, claim, segment_bytes };
+        let reply = JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage };
         return Ok(Some((response, Some(reply))));
     }
 
