@@ -13,6 +13,7 @@
 //! | [`catchup`]      | send latency while a slave catches up (no threshold)                       |
 //! | [`topics`]       | send and startup cost with 10,000 topics and 1,000 groups                  |
 //! | [`scale`]        | many groups, a cold or very long backlog, many connections, quotas         |
+//! | [`growth`]       | costs at ten times the subscriptions, broker groups and consumers          |
 //! | [`comparison`]   | compares `topics` and `scale` results with baselines                       |
 //! | [`cluster`]      | a chosen load on a cluster that is already running                         |
 //! | [`access`]       | cost of TLS and ACLs, and how soon changes to them take effect             |
@@ -30,6 +31,7 @@ pub mod cluster;
 pub mod comparison;
 pub mod costs;
 pub mod cpu;
+pub mod growth;
 pub mod instructions;
 pub mod limits;
 pub mod load;
@@ -100,6 +102,9 @@ pub fn run(options: &Options) -> Result<()> {
             Benchmark::Tenants => scale::tenants::measure(&env, options).context("measure quotas")?,
             _ => continue,
         });
+    }
+    if names.contains(&Benchmark::Growth) {
+        growth::measure(&env, options, |findings| report.add_findings(findings))?;
     }
     if names.contains(&Benchmark::Access) {
         report.add_access(access::measure(&env, options).context("measure TLS and ACLs")?);

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use protocol::header::Serialization;
 
 use crate::catchup::CatchUpOptions;
+use crate::growth::{self, GrowthOptions};
 use crate::load::Messages;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::Security;
@@ -25,8 +26,8 @@ pub struct Options {
     /// What to measure; `all` if nothing is named
     #[arg(value_enum)]
     pub names: Vec<Benchmark>,
-    /// Only these scenarios of `send` to `slave`, and of `a` to `e`
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = PossibleValuesParser::new([&costs::ids()[..], &scenarios::ids()].concat()))]
+    /// Only these scenarios of `send` to `slave`, of `a` to `e`, and of `growth`
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = PossibleValuesParser::new([&costs::ids()[..], &scenarios::ids(), &growth::IDS].concat()))]
     pub only: Vec<String>,
     /// Baseline to compare Gantry with
     #[arg(long, value_enum, default_value_t = Against::Mock)]
@@ -84,6 +85,8 @@ pub struct Options {
     pub connections: u32,
     #[command(flatten)]
     pub catch_up: CatchUpOptions,
+    #[command(flatten)]
+    pub growth: GrowthOptions,
     #[command(subcommand)]
     pub hidden: Option<Hidden>,
 }
@@ -129,6 +132,8 @@ pub enum Benchmark {
     Connections,
     /// Send latency beside a user who sends without pause, and the accuracy of quotas
     Tenants,
+    /// Costs at ten times the subscriptions, broker groups and consumers; takes 40 minutes
+    Growth,
     /// Cost of TLS and ACLs, and how soon changes to them take effect
     Access,
     /// User instructions per send, pull and pop, counted by callgrind

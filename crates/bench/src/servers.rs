@@ -2,6 +2,7 @@
 //! starts with new files, which are removed when it stops.
 
 mod admin;
+mod cluster;
 mod gantry;
 mod mock;
 mod ports;
@@ -19,6 +20,7 @@ use crate::cpu;
 use crate::load::Target;
 use crate::mock::Ack;
 pub use admin::{create_topic, create_topic_with, exchange, log_end, max_offset, put};
+pub use cluster::Cluster;
 pub use gantry::{Group, start as start_gantry};
 pub use mock::start_on_segment as start_mock_on_segment;
 pub use process::{Metrics, Process, exec};

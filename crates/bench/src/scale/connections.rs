@@ -35,7 +35,7 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
         "\nconnections: {count}, of which {stalled} do not read; baseline none; send body={}",
         options.body
     );
-    allow_open_files(count as u64 + OTHER_FILES)?;
+    allow_connections(count as u64, "--connections")?;
     let (mut pairs, mut memory) = (Vec::new(), Vec::new());
     for _ in 0..options.pairs() {
         let broker = Broker::start(env, "connections", options)?;
@@ -75,12 +75,14 @@ pub fn measure(env: &Environment, options: &Options) -> Result<ScenarioResults> 
     Ok(ScenarioResults { name: "connections", comparisons, measurements })
 }
 
-fn allow_open_files(needed: u64) -> Result<()> {
+/// Raises the limit of open files for `count` connections, which is the value of `option`.
+pub(crate) fn allow_connections(count: u64, option: &str) -> Result<()> {
+    let needed = count + OTHER_FILES;
     let maximum = getrlimit(Resource::Nofile).maximum;
     let allowed = maximum.unwrap_or(u64::MAX);
     ensure!(
         allowed >= needed,
-        "{needed} open files are needed and {allowed} allowed; lower --connections or raise ulimit -Hn"
+        "{needed} open files are needed and {allowed} allowed; lower {option} or raise ulimit -Hn"
     );
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("raise the limit of open files")
 }

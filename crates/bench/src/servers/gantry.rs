@@ -38,7 +38,7 @@ pub struct Group<'a> {
     pub catch_up_bytes_per_second: Option<u64>,
 }
 
-type Settings = Vec<(&'static str, String)>;
+pub(super) type Settings = Vec<(&'static str, String)>;
 
 impl<'a> Group<'a> {
     /// Starts the name server.
@@ -51,16 +51,7 @@ impl<'a> Group<'a> {
         let directory = Directory(env.fresh_directory(dir)?);
         env.security.write_files(&directory.0)?;
         let ports = FreePorts::find()?;
-        let settings = vec![
-            ("listenPort", ports.name_server.to_string()),
-            ("healthPort", (ports.name_server + 1).to_string()),
-            ("kvConfigPath", directory.0.join("kvConfig.json").display().to_string()),
-        ];
-        let name_server = Member { name: "namesrv", health_port: ports.name_server + 1 };
-        let mut command = Command::new(&env.program);
-        command.args(["member", "namesrv"]);
-        let mut name_server = name_server.start(env, &directory, settings, command)?;
-        name_server.wait_until_ready()?;
+        let name_server = start_name_server(env, &directory, ports.name_server)?;
         Ok(Self { env, ports, name_server, directory, catch_up_bytes_per_second: None })
     }
 
@@ -142,13 +133,29 @@ impl<'a> Group<'a> {
     }
 }
 
-struct Member {
-    name: &'static str,
-    health_port: u16,
+/// Starts a name server on a port and the next one, and waits until it is ready.
+pub(super) fn start_name_server(env: &Environment, directory: &Directory, port: u16) -> Result<Process> {
+    let settings = vec![
+        ("listenPort", port.to_string()),
+        ("healthPort", (port + 1).to_string()),
+        ("kvConfigPath", directory.0.join("kvConfig.json").display().to_string()),
+    ];
+    let mut command = Command::new(&env.program);
+    command.args(["member", "namesrv"]);
+
+    let member = Member { name: "namesrv", health_port: port + 1 };
+    let mut name_server = member.start(env, directory, settings, command)?;
+    name_server.wait_until_ready()?;
+    Ok(name_server)
 }
 
-impl Member {
-    fn start(
+pub(super) struct Member<'a> {
+    pub name: &'a str,
+    pub health_port: u16,
+}
+
+impl Member<'_> {
+    pub fn start(
         self,
         env: &Environment,
         directory: &Directory,

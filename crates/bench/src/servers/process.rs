@@ -36,7 +36,8 @@ impl Metrics {
         Some(self.value(name)? - earlier.value(name)?)
     }
 
-    fn value(&self, name: &str) -> Option<f64> {
+    /// Returns the value of a metric's first series, or `None` if the server does not export it.
+    pub fn value(&self, name: &str) -> Option<f64> {
         let line = self.0.lines().find(|line| line.split([' ', '{']).next() == Some(name))?;
         line.rsplit(' ').next()?.parse().ok()
     }
@@ -86,9 +87,23 @@ impl Process {
 
     /// Waits until the readiness probe succeeds.
     pub fn wait_until_ready(&mut self) -> Result<()> {
+        self.wait_for_probe("/readyz")
+    }
+
+    /// Waits until it has opened its health port.
+    pub fn wait_until_listening(&mut self) -> Result<()> {
+        self.wait_for_probe("/livez")
+    }
+
+    fn wait_for_probe(&mut self, path: &str) -> Result<()> {
         let port = self.health.as_ref().context("wait for a server without a health port")?.port;
+        self.wait_until(|| get(port, path))
+    }
+
+    /// Repeats a request to the starting server until it succeeds.
+    pub(super) fn wait_until(&mut self, request: impl Fn() -> Result<String>) -> Result<()> {
         let deadline = Instant::now() + START_TIMEOUT;
-        while let Err(reason) = get(port, "/readyz") {
+        while let Err(reason) = request() {
             if let Some(status) = self.child.try_wait()? {
                 bail!("a server ended while it started, {status}:\n{}", self.read_log());
             }
@@ -105,6 +120,16 @@ impl Process {
     pub fn metrics(&self) -> Result<Metrics> {
         let Some(health) = &self.health else { return Ok(Metrics::default()) };
         get(health.port, "/metrics").map(Metrics).context("read the server's metrics")
+    }
+
+    /// Sends SIGKILL, and does not wait for the process to exit.
+    pub fn kill(&mut self) -> Result<()> {
+        self.child.kill().context("kill a server")
+    }
+
+    /// Waits for the process to exit.
+    pub fn wait(&mut self) -> Result<()> {
+        self.child.wait().map(drop).context("wait for a server to exit")
     }
 
     /// Sends SIGTERM and waits for the process to exit.
@@ -132,12 +157,22 @@ impl Drop for Process {
     }
 }
 
-// On failure, the last line of the response gives the reason.
 fn get(health_port: u16, path: &str) -> Result<String> {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, health_port))?;
+    request(health_port, &format!("GET {path}"), "\r\n")
+}
+
+pub(super) fn post(admin_port: u16, path: &str, token: &str, json: &str) -> Result<String> {
+    let headers = format!("authorization: Bearer {token}\r\ncontent-type: application/json");
+    let rest = format!("{headers}\r\ncontent-length: {}\r\n\r\n{json}", json.len());
+    request(admin_port, &format!("POST {path}"), &rest)
+}
+
+// `rest` has further headers and the body. On failure, the last line of the response gives the reason.
+fn request(port: u16, method_and_path: &str, rest: &str) -> Result<String> {
+    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     stream.set_read_timeout(Some(START_TIMEOUT))?;
-    stream
-        .write_all(format!("GET {path} HTTP/1.1\r\nhost: bench\r\nconnection: close\r\n\r\n").as_bytes())?;
+    let text = format!("{method_and_path} HTTP/1.1\r\nhost: bench\r\nconnection: close\r\n{rest}");
+    stream.write_all(text.as_bytes())?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
     ensure!(response.starts_with("HTTP/1.1 200"), "{}", response.lines().last().unwrap_or_default());
