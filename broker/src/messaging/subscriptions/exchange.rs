@@ -71,8 +71,6 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
     let mut ask_all_until = began + ASK_ALL_FOR;
     let mut is_waiting = true;
     loop {
-        record_established(catalog);
-
         let created = catalog.topics.take_created();
         if created != Created::NONE {
             sources.by_name.values_mut().for_each(|source| source.new_topics.add(&created));
@@ -88,6 +86,8 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
 
         let ended = Instant::now();
         sleep(SHORT_INTERVAL).await;
+        // After the pause, because the first call lists all offsets, and a slave that joins would wait for their lock.
+        record_established(catalog);
         while !is_waiting && ended.elapsed() < INTERVAL && !catalog.topics.has_created() {
             ticks::next(SHORT_INTERVAL).await;
         }
@@ -223,7 +223,8 @@ fn adopt(catalog: &Catalog, page: &SubscriptionPage, requested_ms: i64) {
             clock_difference_ms: page.broker_time_ms - requested_ms,
             deleted_ms: subscriptions.deleted_ms(group),
         };
-        if let Some(start) = theirs.decide(subscriptions.start(group, topic)) {
+        let established = || catalog.offsets.has_any(group, topic).then_some(StartTime::FIRST);
+        if let Some(start) = theirs.decide(subscriptions.start(group, topic).or_else(established)) {
             has_changed |= start_time::record(catalog, group, topic, start);
         }
     }
