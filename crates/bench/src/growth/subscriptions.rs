@@ -33,7 +33,7 @@ pub fn measure(env: &Environment, options: &GrowthOptions) -> Result<ScenarioRes
     let groups = options.subscriptions as usize / TOPICS;
     println!("\ngrowth: {} subscriptions; baseline: a tenth", groups * TOPICS);
 
-    let mut without = Run::start(env, 0)?.failovers()?;
+    let without = Run::start(env, 0)?.failovers()?;
     let baseline = Run::start(env, groups / FACTOR)?.costs(options)?;
 
     let mut run = Run::start(env, groups)?;
@@ -41,18 +41,19 @@ pub fn measure(env: &Environment, options: &GrowthOptions) -> Result<ScenarioRes
     let full = run.costs(options)?;
     let bytes = (resident_mib(&run.cluster)? - empty_mib) * f64::from(1 << 20);
     let held = run.hold(Duration::from_secs(options.hold_secs))?;
-    let mut with = run.failovers()?;
+    let with = run.failovers()?;
 
-    without.sort_by(f64::total_cmp);
-    with.sort_by(f64::total_cmp);
+    let median_ms = |pauses: &[Pause], part: fn(&Pause) -> Duration| {
+        median(pauses.iter().map(|pause| part(pause).as_secs_f64() * 1e3).collect())
+    };
     let measurements = vec![
         ("memory per subscription and replica, bytes", bytes / (groups * TOPICS * 3) as f64),
         ("changes of the sync state set under traffic", held.set_changes),
         ("longest send under traffic, ms", held.longest_send_ms),
-        ("pause after a kill without subscriptions, longest, ms", without[KILLS - 1]),
-        ("pause after a kill without subscriptions, median, ms", median(without)),
-        ("pause after a kill, longest, ms", with[KILLS - 1]),
-        ("pause after a kill, median, ms", median(with)),
+        ("kill until the sockets close, ms; no subscriptions", median_ms(&without, |pause| pause.exit)),
+        ("kill until the sockets close, ms", median_ms(&with, |pause| pause.exit)),
+        ("from then until a send, ms; no subscriptions", median_ms(&without, |pause| pause.replacement)),
+        ("from then until a send, ms", median_ms(&with, |pause| pause.replacement)),
     ];
     Ok(ScenarioResults { name: "growth: subscriptions", comparisons: compare(baseline, full), measurements })
 }
@@ -67,6 +68,14 @@ struct Run<'a> {
 struct Held {
     set_changes: f64,
     longest_send_ms: f64,
+}
+
+/// The pause in writes after the master was killed.
+struct Pause {
+    /// Until the kernel has closed its sockets. It frees the memory of the process first.
+    exit: Duration,
+    /// From then until another replica has acknowledged a send.
+    replacement: Duration,
 }
 
 impl<'a> Run<'a> {
@@ -135,27 +144,32 @@ impl<'a> Run<'a> {
         Ok(Held { set_changes, longest_send_ms: longest_send.as_secs_f64() * 1e3 })
     }
 
-    /// Kills the master several times. Returns the times until another replica acknowledged a send, in ms.
-    fn failovers(&mut self) -> Result<Vec<f64>> {
-        let mut pauses_ms = Vec::new();
+    /// Kills the master several times.
+    fn failovers(&mut self) -> Result<Vec<Pause>> {
+        let mut pauses = Vec::new();
         for _ in 0..KILLS {
             let master = self.wait_for_master()?;
             sleep(SETTLE_TIME / 4);
             let others = self.cluster.brokers.iter().enumerate().filter(|(index, _)| *index != master);
             let others = Vec::from_iter(others.map(|(_, broker)| broker.address));
 
+            let mut client = Wire::connect(self.cluster.brokers[master].address)?;
+            client.flush()?;
+
             let killed = Instant::now();
             self.cluster.brokers[master].process.kill()?;
+            while client.flush().is_ok() {}
+            let exit = killed.elapsed();
             retry(Duration::from_millis(2), || {
                 let send = |address| Wire::connect(address)?.send(&self.topics[0]);
                 send(others[0]).or_else(|_| send(others[1]))
             })?;
-            pauses_ms.push(killed.elapsed().as_secs_f64() * 1e3);
+            pauses.push(Pause { exit, replacement: killed.elapsed() - exit });
 
             self.cluster.brokers[master].process.wait()?;
             self.cluster.restart(master)?;
         }
-        Ok(pauses_ms)
+        Ok(pauses)
     }
 
     fn heartbeat(&self, wire: &mut Wire, group: usize) -> Result<()> {
