@@ -188,15 +188,6 @@ impl Subscriptions {
         }
     }
 
-    /// Calls `each` for every group, topic and subscription. Blocks changes meanwhile.
-    pub fn visit(&self, mut each: impl FnMut(&str, &str, &Subscription)) {
-        for (key, entry) in &self.inner.lock().table {
-            if let Some((topic, group)) = key.rsplit_once('@') {
-                each(group, topic, &entry.subscription);
-            }
-        }
-    }
-
     /// Like [`Subscriptions::visit`], for the subscriptions that count any lost messages.
     pub fn visit_losses(&self, mut each: impl FnMut(&str, &str, &Subscription)) {
         let inner = self.inner.lock();

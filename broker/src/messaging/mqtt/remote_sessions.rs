@@ -7,14 +7,17 @@ use std::time::{Duration, Instant};
 use client::mqtt;
 use futures::future::join_all;
 use protocol::mqtt::{Backlog, ReadFrom};
+use protocol::names::{MQTT_HOME_PREFIX, MQTT_JOURNAL_TOPIC};
 use tokio::time::sleep;
 
 use super::{MqttContext, Unread, read};
 use crate::base::clock::blocking;
+use crate::base::offsets::key;
+use crate::catalog::state::Catalog;
 use crate::log::peers::{MASTERS_PER_ROUND, Peers};
 
 /// Time between two rounds, per [`MASTERS_PER_ROUND`] masters that they ask. The home group looks at all its sessions for
-/// each. An older result only makes a new replica copy more of the log.
+/// each. An older result only keeps more of the log.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The same after a round that had no result.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -27,11 +30,34 @@ struct Home {
     seen_at: Instant,
 }
 
+impl Home {
+    /// Returns the home group that an earlier master has recorded. After a restart of the cluster, the name servers may
+    /// not list it yet.
+    fn load(catalog: &Catalog) -> Option<Home> {
+        let groups = catalog.offsets.groups_of(MQTT_JOURNAL_TOPIC);
+        let name = groups.iter().find_map(|group| group.strip_prefix(MQTT_HOME_PREFIX))?;
+        Some(Home { name: name.to_owned(), seen_at: Instant::now() })
+    }
+
+    /// Records the home group as a consumer offset, which is persisted and replicated, and which retention cannot delete.
+    fn save(catalog: &Catalog, home: Option<&Home>) {
+        let group = |home: &Home| format!("{MQTT_HOME_PREFIX}{}", home.name);
+        let wanted = home.filter(|home| home.seen_at.elapsed() < MAX_ABSENCE).map(group);
+        let recorded = Home::load(catalog).as_ref().map(group);
+        if wanted == recorded {
+            return;
+        }
+
+        recorded.inspect(|group| catalog.offsets.remove_key(&key(MQTT_JOURNAL_TOPIC, group)));
+        wanted.inspect(|group| catalog.offsets.set(group, MQTT_JOURNAL_TOPIC, 0, 0));
+    }
+}
+
 /// Keeps the result current while this broker has an archive or a filling disk, until it is cancelled.
 pub async fn run(context: &MqttContext, peers: &Peers) {
     *context.mqtt.remote_unread.lock() = Unread::Unknown;
 
-    let mut home = None;
+    let mut home = Home::load(context);
     loop {
         let is_needed = context.live.load().archive.location.is_set() || context.store.awaits_consumers();
         // A session that subscribes after this round starts there, or later.
@@ -42,6 +68,9 @@ pub async fn run(context: &MqttContext, peers: &Peers) {
             Some(groups) => round(context, peers, groups, end, &mut home).await,
             None => None,
         };
+        if context.store.awaits_consumers() {
+            Home::save(context, home.as_ref());
+        }
 
         *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
         // While the disk needs space, each result lets it delete more.
@@ -101,4 +130,32 @@ fn first_unread(context: &MqttContext, backlog: Backlog, end: u64) -> Option<u64
         first = first.min(physical.unwrap_or(end));
     }
     Some(first)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    use store::disk::memory::MemoryDisk;
+
+    use crate::testing::broker;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_restarted_master_waits_for_a_home_group_that_is_not_listed_yet() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let alone = async |context: &MqttContext| {
+            let peers = Peers::new(context.client_options());
+            round(context, &peers, BTreeMap::new(), 0, &mut Home::load(context)).await
+        };
+
+        let first = open();
+        assert_eq!(alone(&first.mqtt_context).await, Some(Unread::Nothing));
+        Home::save(&first, Some(&Home { name: "home".to_owned(), seen_at: Instant::now() }));
+        first.persist_offsets().unwrap();
+        drop(first);
+
+        assert_eq!(alone(&open().mqtt_context).await, None);
+    }
 }
