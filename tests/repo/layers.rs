@@ -104,7 +104,7 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("axum", &["daemon", "testkit"]),
     ("maud", &["console"]),
     ("serde-saphyr", &["manifest"]),
-    ("socket2", &["remoting", "bench"]),
+    ("socket2", &["tls"]),
     ("clap", &["cli", "bench", "broker", "controller", "proxy", "operator", "daemon"]),
     ("mimalloc", &["cli", "namesrv", "broker", "controller", "proxy", "gateway", "operator"]),
     ("libmimalloc-sys", &["store"]),

@@ -4,7 +4,7 @@
 //! - [`cold`]: reads from the archive; [`archive_retention`]: how long it keeps each topic
 //! - `suggest`: the member to pull from next; `redirects`: pulls redirected to the master; `recreated`: pulls from a
 //!   recreated topic
-//! - `in_memory` and `memory`: the part of the log assumed to be cached
+//! - `in_memory`: the part of the log assumed to be cached
 //! - [`by_tag`]: admin queries by tag; `by_offset`: by physical offset
 //! - `checks`: validation shared by pulls and pops; `retry_owner`: the group that owns a record in a retry topic
 
@@ -14,7 +14,6 @@ pub mod by_tag;
 pub(crate) mod checks;
 pub mod cold;
 pub(crate) mod in_memory;
-mod memory;
 pub mod pull;
 pub mod queue_reader;
 pub(crate) mod recreated;

@@ -14,6 +14,7 @@
 //! | [`tls`] | reloading of TLS settings and certificates |
 //! | [`signals`] | the shutdown signal |
 //! | [`addresses`] | binding ports, and finding the host's own address |
+//! | [`memory`] | the memory limit, and the budgets that follow it |
 //! | [`open_files`] | the file descriptor limit |
 //! | [`files`] | small files: reading with a size limit, and atomic replacement |
 //! | [`build`] | version information |
@@ -30,6 +31,7 @@ pub mod files;
 pub mod health;
 pub mod http;
 pub mod logs;
+pub mod memory;
 pub mod metrics;
 pub mod open_files;
 pub mod signals;

@@ -7,7 +7,7 @@ use tokio::runtime::Builder;
 
 use crate::logs::{self, LogFormat};
 use crate::signals::Shutdown;
-use crate::tasks;
+use crate::{memory, tasks};
 
 /// Idle threads take turns, so with Tokio's 10 s, a few polls of files per second would keep every thread of a burst.
 /// This is just longer than the interval of those polls, so that they need no new thread.
@@ -40,6 +40,7 @@ impl Startup {
         serve: impl AsyncFnOnce(Shutdown) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         logs::init(self.log_format, &self.log_level)?;
+        memory::bound_sockets();
         if let Some(threads) = self.worker_threads {
             runtime.worker_threads(threads);
         }

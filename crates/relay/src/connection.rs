@@ -9,6 +9,7 @@ use std::time::Duration;
 use daemon::addresses::bind_udp;
 use daemon::tasks::contain;
 use remoting::canonical;
+use remoting::tls::Socket;
 use settings::relay_ports::Destination;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -69,7 +70,11 @@ impl Connection {
 
         // The supervision has a task of its own, so that a message does not pay for polling it.
         let mut copying = JoinSet::new();
-        copying.spawn(contain(async move { copy::both_ways(&mut client.into(), &mut stream.into()).await }));
+        let mut client = Socket::from(client);
+        let mut broker = Socket::from(stream);
+        client.bound_client();
+        broker.bound_buffers();
+        copying.spawn(contain(async move { copy::both_ways(&mut client, &mut broker).await }));
 
         tokio::select! {
             Some(copied) = copying.join_next() => copied?,

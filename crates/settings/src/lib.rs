@@ -14,6 +14,7 @@
 //! | `environment` | the environment variable of a setting |
 //! | [`archive_url`] | the syntax of an archive's URL |
 //! | [`relay_ports`] | the port of a relay that stands for each broker |
+//! | [`memory`] | how a server divides its memory limit |
 //! | `reference` | the generated page `docs/reference/settings.md` |
 //!
 //! This crate does no I/O. Files, environment variables and flags are loaded by `daemon::config`.
@@ -26,6 +27,7 @@ pub mod encoding;
 mod environment;
 pub mod features;
 mod keys;
+pub mod memory;
 mod properties;
 mod reader;
 mod reference;

@@ -9,6 +9,8 @@
 //!
 //! `TCP_USER_TIMEOUT` cannot replace the thread. Since Linux 5.11 it also ends the connection of a live peer that keeps
 //! its window closed. And it starts again with a write, so a write just before it expires would double the wait.
+//!
+//! The thread also resets clients that do not read, if their send queues exceed the bound of [`crate::buffers`].
 
 mod statistics;
 
@@ -25,6 +27,7 @@ use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tracing::{debug, warn};
 
+use crate::buffers::{self, Backlog, STALL_TIMEOUT};
 use statistics::{Kernel, SendQueue};
 
 /// How often the sockets with a send queue are checked.
@@ -61,13 +64,30 @@ pub(crate) struct WatchedStream {
     timeout_s: AtomicU64,
     /// Whether the thread checks this stream.
     is_listed: AtomicBool,
+    /// Whether its send queue counts against the bound for all clients.
+    is_client: AtomicBool,
 }
 
 impl WatchedStream {
     pub fn new(tcp: TcpStream) -> Arc<WatchedStream> {
         let timeout_s = TIMEOUT_S.load(Relaxed);
         set_keepalive(&tcp, timeout_s);
-        Arc::new(WatchedStream { tcp, timeout_s: timeout_s.into(), is_listed: AtomicBool::new(false) })
+        Arc::new(WatchedStream {
+            tcp,
+            timeout_s: timeout_s.into(),
+            is_listed: AtomicBool::new(false),
+            is_client: AtomicBool::new(false),
+        })
+    }
+
+    pub fn mark_as_client(&self) {
+        self.is_client.store(true, Relaxed);
+    }
+
+    /// Returns whether the peer has accepted nothing for [`STALL_TIMEOUT`]. That is assumed if the kernel does not tell.
+    pub fn has_stalled(&self) -> bool {
+        let queue = Kernel::default().send_queue(&self.tcp).ok().flatten();
+        queue.is_none_or(|queue| stalled_for(&queue) >= STALL_TIMEOUT)
     }
 
     /// Reduces the timeout to two fifths of the process's.
@@ -154,6 +174,11 @@ fn decide_verdict(queue: &SendQueue, previous: Verdict, timeout: Duration) -> Ve
     }
 }
 
+/// Returns for how long the kernel has been unable to send what is queued.
+fn stalled_for(queue: &SendQueue) -> Duration {
+    if queue.bytes == 0 { Duration::ZERO } else { queue.since_sent }
+}
+
 /// The body of the thread. It sleeps while nothing is written, and ends with the process.
 fn watch(written: &Receiver<Weak<WatchedStream>>) {
     let mut kernel = Kernel::default();
@@ -170,9 +195,10 @@ fn watch(written: &Receiver<Weak<WatchedStream>>) {
         listed.extend(written.try_iter().map(|stream| (stream, Verdict::Idle)));
         is_quiet = listed.is_empty();
 
+        let mut backlogs = Vec::new();
         listed.retain_mut(|(stream, verdict)| {
             let Some(stream) = stream.upgrade() else { return false };
-            check(&mut kernel, &stream, verdict).unwrap_or_else(|e| {
+            check(&mut kernel, &stream, verdict, &mut backlogs).unwrap_or_else(|e| {
                 if !std::mem::replace(&mut has_warned, true) {
                     warn!(
                         "read TCP statistics: {e}; dead peers are noticed only on idle connections; \
@@ -182,14 +208,41 @@ fn watch(written: &Receiver<Weak<WatchedStream>>) {
                 false
             })
         });
+        reset_stalled(&buffers::excess(backlogs));
+    }
+}
+
+fn reset_stalled(clients: &[Arc<WatchedStream>]) {
+    let Some(first) = clients.first() else { return };
+    warn!(
+        clients = clients.len(),
+        first = ?first.peer_addr().ok(),
+        "connections reset: their clients do not read, and the kernel holds too much of the memory limit for them"
+    );
+
+    for client in clients {
+        // It fails only if the connection has ended by itself.
+        let _ = rustix::net::connect_unspec(&client.tcp);
     }
 }
 
 /// Updates the verdict on a stream, and resets the stream if its peer is dead. Returns whether to check it again.
-fn check(kernel: &mut Kernel, stream: &WatchedStream, verdict: &mut Verdict) -> io::Result<bool> {
+fn check(
+    kernel: &mut Kernel,
+    stream: &Arc<WatchedStream>,
+    verdict: &mut Verdict,
+    backlogs: &mut Vec<Backlog<Arc<WatchedStream>>>,
+) -> io::Result<bool> {
     // Clear this first: a write that the statistics miss then lists the stream again.
     stream.is_listed.store(false, SeqCst);
     let Some(queue) = kernel.send_queue(stream)? else { return Ok(false) };
+    if queue.bytes > 0 && stream.is_client.load(Relaxed) {
+        backlogs.push(Backlog {
+            client: stream.clone(),
+            bytes: queue.bytes.into(),
+            stalled_for: stalled_for(&queue),
+        });
+    }
 
     *verdict = decide_verdict(&queue, *verdict, Duration::from_secs(stream.timeout_s.load(Relaxed)));
     match verdict {

@@ -9,8 +9,10 @@
 //! | `acceptor.rs`, `connector.rs` | establishing incoming and outgoing connections |
 //! | `socket.rs`, `session.rs` | reading and writing on an established connection |
 //! | `dead_peers.rs` | ending the connections of peers whose host is gone |
+//! | `buffers.rs` | bounding the kernel's memory for sockets |
 
 mod acceptor;
+pub mod buffers;
 mod configs;
 mod connector;
 pub mod dead_peers;

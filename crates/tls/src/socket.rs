@@ -12,9 +12,9 @@ use rustix::net::{Shutdown, shutdown};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
-use crate::Kind;
 use crate::dead_peers::WatchedStream;
 use crate::session::Session;
+use crate::{Kind, buffers};
 
 /// Both directions of a connection, for use by one task. Use either its non-blocking `try_` methods or [`AsyncRead`]
 /// and [`AsyncWrite`], but not both.
@@ -42,6 +42,25 @@ impl Socket {
     /// Notices a dead peer after two fifths of the usual time, but not before 4 s. This costs a probe per second.
     pub fn shorten_dead_peer_timeout(&self) {
         self.tcp.shorten_timeout();
+    }
+
+    /// Bounds the kernel's buffers of a connection that exists once per client; see [`crate::buffers`].
+    pub fn bound_buffers(&self) {
+        buffers::bound(&self.tcp);
+    }
+
+    /// Like [`Socket::bound_buffers`], and lets the connection be reset if its client does not read.
+    pub fn bound_client(&self) {
+        self.bound_buffers();
+        self.tcp.mark_as_client();
+    }
+
+    /// Returns a function that tells whether the peer has accepted nothing for [`buffers::STALL_TIMEOUT`]. A blocked write
+    /// does not prove that, because the kernel accepts more only when much of its buffer is free. Each call costs several
+    /// system calls.
+    pub fn stall_check(&self) -> impl Fn() -> bool + use<> {
+        let tcp = self.tcp.clone();
+        move || tcp.has_stalled()
     }
 
     /// Returns how the connection is protected.

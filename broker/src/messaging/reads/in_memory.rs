@@ -1,10 +1,11 @@
 //! The size of the log's tail that is assumed to be in memory. Consumers that read older messages count as far behind
 //! (see "Reading from slaves" in docs/internals/protocol.md), and groups without a committed offset do not start there.
 
+use daemon::memory;
+
 use crate::base::error::ResponseError;
 use crate::log::cursor::entry_from;
 use crate::log::replica::Replica;
-use crate::messaging::reads::memory;
 
 /// Percentage points that a slave subtracts from the ratio, as in Java, so that a consumer it redirects to the master
 /// is not sent straight back.

@@ -1,7 +1,11 @@
-//! Detects available memory as the JVM does: the machine's RAM or the container's limit, whichever is lower.
+//! Reads the process's memory limit as the JVM does: the machine's RAM or the container's limit, whichever is lower.
+//! [`settings::memory`] divides it.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+
+pub use settings::memory::*;
+use tls::buffers::{Bounds, set_bounds};
 
 /// Returns the bytes of memory this process may use.
 pub fn available() -> u64 {
@@ -12,6 +16,22 @@ pub fn available() -> u64 {
         limits.fold(machine(), u64::min)
     });
     *BYTES
+}
+
+/// Returns the bytes of a budget in this process.
+pub fn bytes(budget: &Budget) -> usize {
+    usize::try_from(budget.of(available())).unwrap_or(usize::MAX)
+}
+
+/// Makes the kernel's buffers for later connections follow the limit.
+pub(crate) fn bound_sockets() {
+    let limit = available();
+
+    set_bounds(Bounds {
+        send_queue: SEND_QUEUE.of(limit) as u32,
+        send_queues: SEND_QUEUES.of(limit),
+        receive_buffer: (RECEIVE_BUFFER.of(limit) < RECEIVE_BUFFER.max()).then(|| bytes(&RECEIVE_BUFFER)),
+    });
 }
 
 fn machine() -> u64 {
