@@ -35,11 +35,17 @@ pub fn decide(
         };
 
     // The API server compares an edit with the previous manifest, but not a new object with its predecessor's.
-    let inherited = last_accepted.filter(|_| observed.inherits_manifest && !is_finalizing);
-    let inherited = inherited
-        .and_then(|spec| manifest::read(&json!({ "metadata": cluster["metadata"], "spec": spec })).ok());
+    let running = || manifest::read(&json!({ "metadata": cluster["metadata"], "spec": last_accepted? })).ok();
+    let inherited = (observed.inherits_manifest && !is_finalizing).then(running).flatten();
     let read = read.and_then(|read| {
         inherited.map_or(Ok(()), |before| manifest::check_edit(&before, &read)).map(|()| read)
+    });
+
+    let read = read.and_then(|read| {
+        if is_finalizing || read.low_memory_limits().0.is_empty() {
+            return Ok(read);
+        }
+        manifest::check_memory_limits(running().as_ref(), &read).map(|()| read)
     });
 
     let rejected = match read {
@@ -171,6 +177,23 @@ mod tests {
             decide(&stored, Some(&stored["spec"]), &observed(), Timestamp::UNIX_EPOCH);
         assert_eq!(reported(&plan, "SpecAccepted"), ("False".to_owned(), "InvalidSpec".to_owned()));
         assert_eq!((accepted, creates_children(&plan)), (false, true));
+    }
+
+    #[test]
+    fn a_low_memory_limit_is_accepted_only_if_the_cluster_already_runs_with_it() {
+        let mut spec = valid_spec();
+        spec["brokers"]["resources"] = json!({ "limits": { "memory": "128Mi" } });
+        let low = cluster(spec);
+        let ample = cluster(valid_spec());
+
+        for (running, expected) in [(Some(&low["spec"]), true), (Some(&ample["spec"]), false), (None, false)]
+        {
+            let Decision { plan, accepted } = decide(&low, running, &observed(), Timestamp::UNIX_EPOCH);
+            let condition = plan.status.conditions.iter().find(|condition| condition.kind == "SpecAccepted");
+
+            assert_eq!(accepted, expected);
+            assert!(condition.unwrap().message.contains("must be at least 256Mi"), "{condition:?}");
+        }
     }
 
     #[test]

@@ -159,6 +159,9 @@ fn default_operator() -> OperatorSettings {
 
 /// Plans the creation of a new cluster.
 fn plan_creation(after: &Validated, now: Timestamp) -> Report {
+    if let Err(problems) = manifest::check_memory_limits(None, after) {
+        return rejection_report(&problems);
+    }
     let observed = new_cluster(after, &default_operator());
     let dry_run = simulate(after, &observed, now);
     let objects = objects::changes(&observed.objects, &dry_run.after.objects, &BTreeMap::new());
@@ -179,7 +182,9 @@ fn plan_change(
             after.name()
         );
     }
-    if let Err(problems) = manifest::check_change(before, after) {
+    if let Err(problems) = manifest::check_change(before, after)
+        .and_then(|()| manifest::check_memory_limits(Some(before), after))
+    {
         return Ok(rejection_report(&problems));
     }
     let mut observed = settled(&running(before)?, &default_operator(), now);
@@ -261,6 +266,9 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     // The running objects come from the last accepted manifest.
     let running = accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
     let running = running.and_then(|json| manifest::read(&json).ok()).or(before.ok());
+    if let Err(problems) = manifest::check_memory_limits(running.as_ref(), &after) {
+        return Ok(rejection_report(&problems));
+    }
     let approvals = running.as_ref().map(|running| approvals(running, &after)).unwrap_or_default();
     let owned = running.map(|running| planner::objects(&running, &observed, now)).unwrap_or_default();
     let owned = owned.into_iter().map(|object| (object.reference, object.json)).collect();

@@ -355,3 +355,24 @@ fn documents_are_compared_and_no_password_is_shown() {
     let output = files.plan(&["new.yaml", "--from", "old.yaml"]);
     assert_eq!((output.status.code(), compare("documents.txt", &combined_output(&output))), (Some(2), None));
 }
+
+#[test]
+fn a_memory_limit_that_cannot_work_is_rejected_with_its_minimum() {
+    let files = Files::new();
+    files.write("ample.json", &document(&[]));
+    files.write(
+        "low.json",
+        &document(&[&json!({ "brokers": { "resources": { "limits": { "memory": "128Mi" } } } })]),
+    );
+
+    for (arguments, is_rejected) in [
+        (&["low.json"][..], true),
+        (&["low.json", "--from", "ample.json"], true),
+        (&["low.json", "--from", "low.json"], false),
+    ] {
+        let output = files.plan(arguments);
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let names_both = text.contains("limits.memory: \"128Mi\": must be at least 256Mi");
+        assert_eq!(!output.status.success() && names_both, is_rejected, "{text}");
+    }
+}

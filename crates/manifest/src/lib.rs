@@ -62,5 +62,5 @@ pub use resolve::{
 };
 pub use settings::{archive_url, encoding, features, may_have_credentials, relay_ports};
 pub use validate::listeners::has_secure_port;
-pub use validate::update::{check_change, check_edit, volume_conflict};
+pub use validate::update::{check_change, check_edit, check_memory_limits, volume_conflict};
 pub use validate::{Times, Validated, validate};

@@ -7,6 +7,7 @@ pub(crate) mod controller;
 pub(crate) mod embedded;
 pub(crate) mod kubernetes;
 pub(crate) mod listeners;
+pub(crate) mod memory;
 pub(crate) mod pod_template;
 pub(crate) mod schema;
 pub(crate) mod security;
@@ -117,6 +118,11 @@ impl Validated {
     /// Returns warnings for settings that have no effect because of another setting.
     pub fn without_effect(&self) -> Vec<Problem> {
         unused::check(&self.cluster.spec)
+    }
+
+    /// Returns the memory limits that are too low for their servers; see [`crate::check_memory_limits`].
+    pub fn low_memory_limits(&self) -> Problems {
+        memory::check(&self.cluster.spec)
     }
 
     /// Returns the manifest as it was read.

@@ -32,6 +32,19 @@ pub fn check_edit(before: &Validated, after: &Validated) -> Result<(), Problems>
     check_specs(&spec(before), &spec(after), rules())
 }
 
+/// Checks that a manifest introduces no memory limit that is too low. `before` is the manifest that the cluster runs, if
+/// it exists. Its limits may stay, so that other changes and upgrades remain possible.
+///
+/// # Errors
+/// Every such limit, with its minimum.
+pub fn check_memory_limits(before: Option<&Validated>, after: &Validated) -> Result<(), Problems> {
+    let known = before.map(Validated::low_memory_limits).unwrap_or_default();
+    let mut problems = after.low_memory_limits();
+
+    problems.0.retain(|problem| !known.0.contains(problem));
+    if problems.0.is_empty() { Ok(()) } else { Err(problems) }
+}
+
 /// Returns the problem that [`check_change`] reports when existing volumes prevent a change of `field` under
 /// `spec.brokers.storage`.
 pub fn volume_conflict(field: &str, was: Option<&str>, requested: Option<&str>) -> Option<Problem> {

@@ -19,10 +19,14 @@ impl View<'_, '_> {
             return state("False", waiting.reason.as_str(), waiting.message.clone());
         }
 
-        match self.without_effect().as_slice() {
-            [] => state("True", "Accepted", "all checks passed"),
-            ignored => state("True", "FieldIgnored", format!("all checks passed; {}", ignored.join("; "))),
-        }
+        let low_limits = self.desired.validated.low_memory_limits().0;
+        let ignored = self.without_effect();
+        let reason = if ignored.is_empty() { "Accepted" } else { "FieldIgnored" };
+
+        let verdict =
+            if low_limits.is_empty() { "all checks passed" } else { "accepted because it already runs" };
+        let remarks = low_limits.iter().map(ToString::to_string).chain(ignored);
+        state("True", reason, Vec::from_iter([verdict.to_owned()].into_iter().chain(remarks)).join("; "))
     }
 
     /// Describes the settings that are valid but have no effect.
