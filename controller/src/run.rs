@@ -219,7 +219,7 @@ fn limits() -> Limits {
         max_connections: 8_192,
         open_files_reserve: 32,
         read_buffer: 16 << 10,
-        max_buffered_bytes: 32 << 20,
+        max_buffered_bytes: daemon::memory::bytes(&daemon::memory::CONTROLLER_BUFFERS),
         ..Limits::default()
     }
 }

@@ -38,14 +38,12 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use daemon::memory;
 use daemon::metrics::Metrics;
 use frontend::budget::Budget;
 use parking_lot::Mutex;
 
 use crate::state::Gateway;
-
-/// Sessions, links and transactions may use as much memory as `maxBufferedBytes`, and at least this much.
-const MIN_LINK_BYTES: usize = 64 << 20;
 
 /// State shared by all AMQP connections of a gateway.
 pub struct Amqp {
@@ -73,7 +71,7 @@ impl Amqp {
             bytes: gateway.bytes.child("half of maxBufferedBytes for consumers", limit / 2),
             link_bytes: Budget::new(
                 "maxBufferedBytes, for AMQP sessions and links",
-                limit.max(MIN_LINK_BYTES),
+                limit.max(memory::bytes(&memory::AMQP_LINKS)),
             ),
             settled: Default::default(),
             expired: AtomicU64::new(0),

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::time::Duration;
 
+use daemon::memory;
 use settings::gateway as key;
 use settings::{Binding, ConfigErrors, Reader, UnknownKey, config_struct, unprinted};
 
@@ -16,7 +17,7 @@ config_struct! {
         pub mqtt_max_inflight: u16 = key::mqttMaxInflight,
         pub mqtt_max_queued_bytes: usize = key::mqttMaxQueuedBytes,
         pub mqtt_max_subscriptions: usize = key::mqttMaxSubscriptions,
-        pub mqtt_max_filter_bytes: usize = key::mqttMaxFilterBytes,
+        pub mqtt_max_filter_bytes: usize = key::mqttMaxFilterBytes.within(memory::CLIENT_STATE, memory::available()),
         pub mqtt_home_group: String = key::mqttHomeGroup,
         pub mqtt_max_sessions: u64 = key::mqttMaxSessions,
         pub mqtt_max_session_expiry: Duration = key::mqttMaxSessionExpiryMillis,

@@ -34,6 +34,7 @@ mod run;
 mod send;
 mod server;
 mod state;
+mod upload;
 
 pub use config::Config;
 pub use port::{Listener, Protocol};

@@ -7,6 +7,7 @@ use daemon::tls::Kind;
 use frontend::budget::Budget;
 use frontend::slots::Slot;
 use remoting::Caller;
+use remoting::transfers::Claimant;
 
 use crate::counters::Counters;
 use crate::port::Protocol;
@@ -36,6 +37,11 @@ impl Peer {
     /// Returns the user's share of one of the gateway's limits.
     pub fn share(&self, budget: &Arc<Budget>) -> Arc<Budget> {
         budget.share(self.caller.as_ref())
+    }
+
+    /// Returns a new access to the memory for large messages of publishers.
+    pub fn claimant(&self) -> Arc<Claimant> {
+        self.gateway.uploads.claimant(self.caller.clone().unwrap_or(Caller::Address(self.source)))
     }
 
     /// Resolves when the gateway stops, or TLS becomes mandatory and this connection is plain. Cancel safe.

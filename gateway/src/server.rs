@@ -109,6 +109,7 @@ async fn handshake(
         gateway.counters(protocol).record_rejection("tls", format_args!("{addr}: {rejected}"));
         io::ErrorKind::PermissionDenied
     })?;
+    socket.bound_client();
     let bytes = if gateway.permissions.are_enforced() {
         gateway.login_bytes.share(Some(&Caller::Address(source)))
     } else {

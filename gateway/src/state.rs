@@ -11,6 +11,7 @@ use frontend::origin::LoadBalancers;
 use frontend::run::Process;
 use frontend::slots::Slots;
 use frontend::users::Permissions;
+use remoting::transfers::Transfers;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -29,6 +30,8 @@ pub struct Gateway {
     /// The part of `bytes` for connections that have not logged in.
     pub login_bytes: Arc<Budget>,
     pub bytes: Arc<Budget>,
+    /// The third of `bytes` that large messages of publishers wait for.
+    pub uploads: Arc<Transfers>,
     counters: [Counters; 2],
     /// Outcomes of popped messages that no broker has confirmed.
     pub unconfirmed: AtomicU64,
@@ -52,6 +55,7 @@ impl Gateway {
             login_bytes: bytes
                 .child("a sixteenth of maxBufferedBytes for logins", config.max_buffered_bytes / 16),
             bytes,
+            uploads: Transfers::new(config.max_buffered_bytes / 3, Arc::default()),
             counters: Default::default(),
             unconfirmed: AtomicU64::new(0),
             tasks: watch::Sender::default(),
@@ -62,6 +66,12 @@ impl Gateway {
 
     pub fn counters(&self, protocol: Protocol) -> &Counters {
         &self.counters[protocol as usize]
+    }
+
+    /// Returns whether large messages for AMQP consumers must wait. All buffers count, because a message leaves the
+    /// consumers' part when it is encoded for its connection.
+    pub fn is_half_full(&self) -> bool {
+        self.bytes.used() >= self.config.max_buffered_bytes / 2
     }
 
     /// Starts a task that a graceful shutdown waits for.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::logs::LogFormat;
+use daemon::memory;
 use protocol::listeners::{INTERNAL, MAX_LISTENERS, is_listener_name};
 use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
@@ -48,7 +49,7 @@ config_struct! {
             .or(Networks::private),
         pub frame_timeout: Duration = key::frameTimeoutMillis,
         pub write_timeout: Duration = key::writeTimeoutMillis,
-        pub max_buffered_bytes: u64 = key::maxBufferedBytes,
+        pub max_buffered_bytes: u64 = key::maxBufferedBytes.within(memory::BUFFERS, memory::available()),
         pub max_unanswered_bytes: u64 = key::maxUnansweredBytes,
         /// Settings that can be changed at runtime.
         pub live: Live = unprinted(Live::FIELDS.read),
@@ -113,6 +114,7 @@ impl Config {
             write_timeout: self.write_timeout,
             read_buffer: 16 * 1024,
             max_buffered_bytes: bytes(self.max_buffered_bytes),
+            max_split_bytes: memory::bytes(&memory::SPLIT_RESPONSES),
             max_unanswered_bytes: bytes(self.max_unanswered_bytes),
         }
     }

@@ -9,6 +9,8 @@ use frontend::origin::Origin;
 use frontend::slots::Slot;
 use frontend::throttle::Throttle;
 use parking_lot::Mutex;
+use remoting::Caller;
+use remoting::transfers::Claimant;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::budget::{Budget, Permit};
@@ -24,8 +26,9 @@ pub struct Connection {
     pub proxy: Arc<Proxy>,
     pub origin: Origin,
     pub slot: Arc<Slot>,
-    /// Triggered when the peer keeps calling without reading the rejections.
+    /// Triggered when the peer keeps calling without reading the rejections, or others wait for what it does not read.
     pub overflowed: Shutdown,
+    pub claimant: Arc<Claimant>,
     rejections: Arc<Budget>,
     /// Triggered when the connection has closed or is about to.
     pub closing: Shutdown,
@@ -57,6 +60,7 @@ impl Connection {
         Connection {
             slot,
             overflowed: Shutdown::new(),
+            claimant: proxy.deliveries.claimant(Caller::Address(origin.source)),
             rejections: proxy.rejections.child("unread rejections", usize::MAX),
             proxy,
             origin,
@@ -86,6 +90,9 @@ impl Connection {
             return Ok(client.clone());
         }
         let client = self.proxy.clients.get_or_create(user, id)?;
+        if let Some(caller) = &client.caller {
+            self.claimant.set_caller(caller);
+        }
         match self.slot.log_in(client.caller.as_ref(), throttle) {
             Ok(()) => *last = Some((client.clone(), throttle.clone())),
             Err(_) if is_exempt() => {}

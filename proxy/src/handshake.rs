@@ -58,10 +58,12 @@ impl Handshake {
         if origin.first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {
             // A self-signed certificate authenticates nothing, so the connection counts as plain and is closed when TLS
             // is enforced.
+            remoting::tls::buffers::bound(&socket);
             let stream = Box::new(self.self_signed.accept(socket).await?);
             return Ok(Accepted { stream, kind: Kind::Plain, origin });
         }
         let socket = self.acceptor.admit(socket, origin.first).await.map_err(io::Error::other)?;
+        socket.bound_client();
         Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), origin })
     }
 }

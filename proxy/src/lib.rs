@@ -28,6 +28,7 @@ mod error;
 mod executor;
 pub mod grpc;
 mod handshake;
+mod large_response;
 mod message;
 mod metrics;
 mod names;

@@ -7,6 +7,7 @@ use frontend::run::Process;
 use frontend::slots::Slots;
 use frontend::users::Permissions;
 use remoting::OnRequest;
+use remoting::transfers::Transfers;
 
 use crate::budget::Budget;
 use crate::clients::Clients;
@@ -38,6 +39,8 @@ pub struct Proxy {
     pub rejections: Arc<Budget>,
     pub renewing: Arc<Budget>,
     pub bytes: Arc<Budget>,
+    /// The half of `bytes` that large responses to receives wait for.
+    pub deliveries: Arc<Transfers>,
     pub receives: Arc<Budget>,
     pub streams: Arc<Budget>,
     /// Triggered when clients must disconnect for shutdown.
@@ -70,6 +73,7 @@ impl Proxy {
                 rejections: Budget::new("unread rejections", MAX_UNREAD_REJECTIONS),
                 renewing: Budget::new("maxRenewingMessages", config.max_renewing_messages),
                 bytes,
+                deliveries: Transfers::new(config.max_buffered_bytes / 2, Arc::default()),
                 receives: Budget::new("maxWaitingReceives", config.max_waiting_receives),
                 streams: Budget::new("maxClients", config.max_clients),
                 stopping: Shutdown::new(),

@@ -56,6 +56,7 @@ const CONNECTIONS: &[&str] = &[
     "gateway/src/mqtt/shared.rs",
     "gateway/src/state.rs",
     "proxy/src/grpc/client.rs",
+    "proxy/src/large_response.rs",
     "proxy/src/remoting_port/session.rs",
     "proxy/src/server.rs",
     "proxy/src/service/telemetry.rs",

@@ -68,6 +68,13 @@ impl ResponseError {
         ResponseError { pending: Some(medium), ..ResponseError::busy(remark) }
     }
 
+    /// Rejects a request whose large response has found no memory in time.
+    pub fn no_memory(bytes: usize) -> ResponseError {
+        ResponseError::busy(format!(
+            "the response needs {bytes} bytes of maxBufferedBytes, which others are using; try again, or give the broker more memory"
+        ))
+    }
+
     /// Replaces an error, unless it only makes the request wait.
     pub fn unless_pending(self, replacement: impl FnOnce() -> ResponseError) -> ResponseError {
         if self.pending.is_some() { self } else { replacement() }

@@ -100,6 +100,12 @@ impl WakeHandle {
     }
 }
 
+impl std::task::Wake for WakeHandle {
+    fn wake(self: Arc<Self>) {
+        WakeHandle::wake(&self);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

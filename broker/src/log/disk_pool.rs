@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
 
+use daemon::memory;
 use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use remoting::Mailbox;
@@ -27,8 +28,6 @@ pub const LOOKUPS: LaneLimits = LaneLimits { threads: 8, per_connection: 4, shar
 
 /// Jobs in one lane at which a connection stops reading. A client has one pull per queue.
 pub const MAX_QUEUED: usize = 4096;
-/// Memory for the queued jobs of all connections. A connection stops reading while it has a job beyond that.
-const MAX_QUEUED_BYTES: usize = 64 << 20;
 /// Approximate memory of a queued job, without the parts whose size the client chooses.
 const JOB_BYTES: usize = 1024;
 
@@ -78,6 +77,7 @@ pub(crate) trait Job: Send + 'static {
 /// The threads and the memory that all connections share. It has no threads while it is idle.
 pub struct DiskPool {
     lanes: [SharedLane; 2],
+    /// For the queued jobs of all connections. A connection stops reading while it has a job beyond that.
     queued_bytes: Budget,
 }
 
@@ -97,7 +97,7 @@ impl Default for DiskPool {
         };
         DiskPool {
             lanes: [CONSUMERS, LOOKUPS].map(lane),
-            queued_bytes: Budget::new("queued disk reads", MAX_QUEUED_BYTES),
+            queued_bytes: Budget::new("queued disk reads", memory::bytes(&memory::DISK_QUEUE)),
         }
     }
 }

@@ -8,6 +8,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::EncodeExt;
 use remoting::Reply;
+use remoting::transfers::Allowance;
 use store::RoleGeneration;
 use tokio::sync::Semaphore;
 
@@ -62,8 +63,9 @@ pub trait LongPoll: Send {
         None
     }
 
-    /// Returns the result if one is available.
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>>;
+    /// Returns the result if one is available. A large one must be reserved in `memory`. If that fails, the request is
+    /// polled again once it would succeed.
+    fn poll(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>>;
 
     /// Returns what the request needs from the disk pool, if its last poll has stopped at data that is not in memory. That
     /// poll must have removed the handle that woke it.
@@ -77,8 +79,8 @@ pub trait LongPoll: Send {
     }
 
     /// Like [`LongPoll::poll`], but runs in the disk pool and may block. The request is not registered meanwhile.
-    fn poll_blocking(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
-        self.poll()
+    fn poll_blocking(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
+        self.poll(memory)
     }
 
     /// Registers a handle to wake when a result may be available. Returns false if too many requests are waiting. The
@@ -89,7 +91,7 @@ pub trait LongPoll: Send {
     fn unregister(&mut self, waker: &WakeHandle);
 
     /// Returns the final result when the wait has timed out. A request that needs the disk for that suspends itself again.
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError>;
+    fn on_timeout(self: Box<Self>, memory: &Allowance) -> Result<HandlerResult, ResponseError>;
 }
 
 impl HandlerResult {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use protocol::codes::ResponseCode;
 use protocol::frame::FrameView;
+use remoting::transfers::Allowance;
 use tokio::sync::Notify;
 
 use crate::base::budget::{Budget, Reservation};
@@ -186,7 +187,7 @@ impl LongPoll for RelayedRequest {
         RESPONSE_TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         Some(self.take()?.map(HandlerResult::bytes))
     }
 
@@ -198,7 +199,7 @@ impl LongPoll for RelayedRequest {
         self.set_waker(None);
     }
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         Err(self.timed_out())
     }
 }

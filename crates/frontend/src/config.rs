@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use daemon::logs::LogFormat;
+use daemon::memory;
 use daemon::startup::{Startup, cpus_up_to};
 use remoting::Networks;
 use remoting::networks::ParseNetworksError;
@@ -25,7 +26,7 @@ config_struct! {
             .parsed(ParseNetworksError, |text| text.parse().ok(), Networks::to_string)
             .or(Networks::private),
         pub max_message_size: usize = key::maxMessageSize,
-        pub max_buffered_bytes: usize = key::maxBufferedBytes,
+        pub max_buffered_bytes: usize = key::maxBufferedBytes.within(memory::BUFFERS, memory::available()),
         pub health_port: u16 = key::healthPort,
         pub max_connections: usize = key::maxConnections,
         pub max_cached_names: usize = key::maxCachedNames,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use daemon::access::Access;
 use daemon::addresses::BindError;
 use daemon::health::Health;
+use daemon::memory;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tasks::{self, Tasks};
@@ -84,7 +85,8 @@ impl Process {
     ) -> (Arc<Cluster>, Arc<Permissions>) {
         let tls = self.tls.connector();
         let signer = self.access.signer();
-        let options = ClientOptions { on_request, tls, signer, ..ClientOptions::default() };
+        let max_queued_bytes = memory::bytes(&memory::BROKER_REQUESTS);
+        let options = ClientOptions { on_request, tls, signer, max_queued_bytes, ..ClientOptions::default() };
 
         let caching = CacheConfig { refresh: config.metadata_refresh, capacity: config.max_cached_names };
         let cluster = Arc::new(Cluster::new(&config.name_servers, caching, options));

@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use crate::incoming::{Incoming, OnRequest, Response, ResponseSink, ServerRequest};
 use crate::parts::{self, MAX_SPLIT_BYTES};
 use crate::resolver::{self, Endpoint};
+use crate::transfers::Claimant;
 
 /// Maximum capacity of the write buffer that an idle connection retains.
 const MAX_IDLE_WRITE_BUFFER: usize = 64 * 1024;
@@ -43,6 +44,8 @@ pub struct ClientOptions {
     pub quota_wait: Duration,
     /// Handles requests that the server sends. If `None`, they are rejected as unsupported.
     pub on_request: Option<OnRequest>,
+    /// If set, a large response is read only with a claim. Meanwhile the later ones wait, and so does the server.
+    pub claimant: Option<Arc<Claimant>>,
 }
 
 impl Default for ClientOptions {
@@ -55,6 +58,7 @@ impl Default for ClientOptions {
             max_queued_bytes: 64 * 1024 * 1024,
             quota_wait: Duration::ZERO,
             on_request: None,
+            claimant: None,
         }
     }
 }
@@ -129,6 +133,9 @@ impl Client {
     pub fn connect(addr: &str, options: ClientOptions) -> BoxFuture<'_, Result<Client, CallError>> {
         Box::pin(async move {
             let (stream, server) = open(addr, &options).await?;
+            if options.claimant.is_some() {
+                stream.bound_buffers();
+            }
             let inner = Arc::new(Inner {
                 addr: addr.to_owned(),
                 options,
@@ -445,6 +452,14 @@ async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
             }
         }
         let more = written < out.len() && !full;
+        if let Some(claim) = incoming.awaited_claim(inner.options.claimant.as_ref()) {
+            tokio::select! {
+                () = claim.granted() => {}
+                ready = stream.writable(), if written < out.len() => ready?,
+                () = inner.queued.notified(), if written == out.len() => {}
+            }
+            continue;
+        }
         tokio::select! {
             ready = stream.readable() => ready?,
             ready = stream.writable(), if full => { ready?; continue }

@@ -1,6 +1,7 @@
 //! The server side of one connection. Passes every complete frame of a read to the session and sends the responses in
 //! one write. There is no task, channel or lock between the socket and the session.
 
+use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::{Pin, pin};
@@ -23,11 +24,12 @@ use crate::fairness::Fairness;
 use crate::holders::Caller;
 use crate::limits::Stats;
 use crate::mailbox::Mailbox;
-use crate::memory::Pool;
+use crate::memory::{Pool, Reservation};
 use crate::parts::{self, Budget};
 use crate::read_buffer::ReadBuffer;
 use crate::server::{ConnectionGuard, Shared};
 use crate::slots::PeerClass;
+use crate::transfers::{MAX_SMALL_BYTES, STALL_TIMEOUT};
 use crate::wake_chain;
 
 /// How long a connection waits for pending responses during shutdown.
@@ -35,8 +37,11 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an active connection is still read during shutdown; see [`Session::follows_go_away`] and
 /// [`Session::repeats_polls`].
 const GO_AWAY: Duration = Duration::from_millis(500);
-/// Number of response bytes at which a connection writes before it handles more frames.
-const BYTES_BEFORE_WRITE: usize = 64 * 1024;
+/// Number of response bytes at which a connection writes before it builds more, so that small responses add up to no
+/// large buffer.
+const BYTES_BEFORE_WRITE: usize = MAX_SMALL_BYTES;
+/// How often a blocked write checks whether its peer has stalled, after the first time.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The other end of a connection.
 #[derive(Clone)]
@@ -220,6 +225,7 @@ pub(crate) async fn run(
     shared: Arc<Shared>,
     shutdown: Shutdown,
 ) {
+    stream.bound_client();
     let mut session = CloseGuard(session);
     let mut c = Connection {
         stream,
@@ -252,6 +258,18 @@ pub(crate) async fn run(
 fn go_away(request: &FrameView<'_>, out: &mut Vec<u8>) {
     let head = CommandHead::response(&request.header, ResponseCode::GO_AWAY.0, Some("this server stops"));
     frame::encode(out, &head, &NoFields, &[]);
+}
+
+/// Makes the timer fire when a large frame would count as stalled, and from then on at the same interval.
+#[cold]
+fn advance_to_stall(progressed_at: Instant, timer: Pin<&mut Sleep>) {
+    let now = Instant::now();
+    let stalls_at = progressed_at + STALL_TIMEOUT;
+    let due = if now < stalls_at { stalls_at } else { now + STALL_TIMEOUT };
+
+    if due < timer.deadline() {
+        timer.reset(due);
+    }
 }
 
 enum Event {
@@ -324,7 +342,8 @@ impl Connection {
                 }
                 Event::Other => {}
                 Event::Timer => {
-                    self.check_timeouts(last_activity, timer.as_mut())?;
+                    let may_read = self.stopping.is_none() && session.0.may_read();
+                    self.check_timeouts(last_activity, may_read, timer.as_mut())?;
                     self.open.identify_again();
                 }
                 Event::Stop => self.begin_stop(),
@@ -351,9 +370,13 @@ impl Connection {
                 last_activity = Instant::now();
             }
             self.shared.write_buffers.put(std::mem::take(&mut self.out));
+            self.mailbox.release_covers();
             if !may_have_input {
                 // After the write: this can close the connection, and sends that are stored must get their responses.
                 self.input.shrink()?;
+            }
+            if let Some(at) = self.input.progressed_at() {
+                advance_to_stall(at, timer.as_mut());
             }
             if self.mailbox.is_closing() {
                 return Err(CloseReason::Requested);
@@ -384,11 +407,13 @@ impl Connection {
             self.input.shrink()?;
         }
 
+        let awaits_memory = self.input.awaits_memory();
         let event = pin!(async {
             Ok(tokio::select! {
                 biased;
                 // Fails immediately, and every time, after the runtime has shut down.
-                ready = self.stream.readable(), if may_read => ready.map(|()| Event::Readable)?,
+                ready = self.stream.readable(), if may_read && !awaits_memory => ready.map(|()| Event::Readable)?,
+                () = poll_fn(|cx| self.input.poll_memory(cx.waker())), if may_read && awaits_memory => Event::Readable,
                 _ = self.mailbox.filled() => Event::Other,
                 _ = session.progress() => Event::Other,
                 _ = timer => Event::Timer,
@@ -467,7 +492,7 @@ impl Connection {
         }
         for token in tokens {
             session.on_token(token, &mut self.out);
-            if self.out.len() >= self.shared.limits.max_unanswered_bytes {
+            if self.out.len() >= self.shared.limits.max_unanswered_bytes.min(BYTES_BEFORE_WRITE) {
                 self.write_before_more().await?;
             }
         }
@@ -478,10 +503,20 @@ impl Connection {
         self.stopping.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
     }
 
-    fn check_timeouts(&self, last_activity: Instant, timer: Pin<&mut Sleep>) -> Result<(), CloseReason> {
+    fn check_timeouts(
+        &self,
+        last_activity: Instant,
+        may_read: bool,
+        timer: Pin<&mut Sleep>,
+    ) -> Result<(), CloseReason> {
         let now = Instant::now();
         let limits = &self.shared.limits;
         if self.input.frame_started.is_some_and(|t| now >= t + limits.frame_timeout) {
+            return Err(CloseReason::SlowFrame);
+        }
+        // The timer fires only while the socket is empty, unless this server has stopped reading it.
+        let has_stalled = self.input.progressed_at().is_some_and(|at| now >= at + STALL_TIMEOUT);
+        if has_stalled && may_read && self.mailbox.claimant().blocks_others() {
             return Err(CloseReason::SlowFrame);
         }
         if now >= last_activity + limits.idle_timeout {
@@ -511,15 +546,7 @@ impl Connection {
                 Ok(n) => at += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
                     if reserved.is_none() {
-                        self.return_spare_capacity();
-                        let bytes =
-                            self.out.len().saturating_sub(split.as_ref().map_or(0, |split| split.bytes))
-                                + self.input.unreserved_bytes();
-                        reserved = Some(
-                            self.mailbox
-                                .reserve(Pool::Buffers, bytes, 0)
-                                .ok_or(CloseReason::Budget(bytes))?,
-                        );
+                        reserved = Some(self.reserve_output(split.as_ref().map_or(0, |split| split.bytes))?);
                     }
                     self.writable().await?;
                 }
@@ -534,8 +561,19 @@ impl Connection {
         if split.is_some() {
             self.out = Vec::new();
         }
+        self.mailbox.release_covers();
         self.fairness.on_written(at);
         Ok(())
+    }
+
+    /// Accounts for the buffers of a connection that has to wait for its peer, except for what claims already cover.
+    #[cold]
+    fn reserve_output(&mut self, split_bytes: usize) -> Result<Reservation, CloseReason> {
+        self.return_spare_capacity();
+        let bytes = self.out.len().saturating_sub(split_bytes + self.mailbox.covered_bytes());
+
+        self.input.shrink()?;
+        self.mailbox.reserve(Pool::Buffers, bytes, 0).ok_or(CloseReason::Budget(bytes))
     }
 
     /// Keeps a slow reader from holding a large pooled buffer, of which the memory budget covers only the content.
@@ -561,7 +599,8 @@ impl Connection {
         budget
     }
 
-    /// Waits until the socket is writable, at most until an eviction, the write timeout or the shutdown deadline.
+    /// Waits until the socket is writable, at most until an eviction, the write timeout or the shutdown deadline. A
+    /// peer that reads nothing gets less time while others wait for its memory.
     async fn writable(&mut self) -> Result<(), CloseReason> {
         let (shutdown, stopping) = (&mut self.shutdown, &mut self.stopping);
         let stopped = async {
@@ -570,8 +609,17 @@ impl Connection {
             }
             sleep_until(*stopping.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT)).await;
         };
+        let stalled = async {
+            sleep(STALL_TIMEOUT).await;
+            let has_stalled = self.stream.stall_check();
+            while !(self.mailbox.claimant().blocks_others() && has_stalled()) {
+                sleep(STALL_CHECK_INTERVAL).await;
+            }
+        };
         tokio::select! {
+            biased;
             ready = self.stream.writable() => Ok(ready?),
+            () = stalled => Err(CloseReason::SlowReader),
             () = sleep(self.shared.limits.write_timeout) => Err(CloseReason::SlowReader),
             () = self.mailbox.evicted() => Err(CloseReason::Requested),
             () = stopped => Err(CloseReason::Stopping),

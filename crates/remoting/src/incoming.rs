@@ -13,6 +13,7 @@ use protocol::reasons::Rejection;
 use protocol::requests::EncodeExt;
 
 use crate::handler::Reply;
+use crate::transfers::{Claim, Claimant, MAX_SMALL_BYTES};
 
 /// The size of the read buffer.
 const READ_BUFFER_SIZE: usize = 64 * 1024;
@@ -29,9 +30,18 @@ pub(crate) struct Incoming {
     filled: usize,
     /// The length of the first incomplete frame, as far as it is known.
     wanted: usize,
+    /// Covers that frame, if it is large.
+    claim: Option<Claim>,
 }
 
 impl Incoming {
+    /// Returns the claim that must be granted before more is read, if any.
+    pub fn awaited_claim(&mut self, claimant: Option<&Arc<Claimant>>) -> Option<&mut Claim> {
+        let claimant = claimant.filter(|_| self.wanted > MAX_SMALL_BYTES)?;
+        let claim = self.claim.get_or_insert_with(|| claimant.claim(self.wanted));
+        if claim.is_granted() { None } else { Some(claim) }
+    }
+
     /// Returns the free space to read into. Never empty.
     pub fn space(&mut self) -> &mut [u8] {
         let min_len = if self.wanted < MIN_READ { self.filled + MIN_READ } else { self.wanted };
@@ -75,7 +85,13 @@ impl Incoming {
         };
         self.filled -= used;
         self.wanted = 0;
-        Ok(Some((head, Payload { fields: OwnedFields { bytes: fields, is_json }, body })))
+        if self.buffer.is_empty() {
+            // Even an empty rest would keep the allocation of a large frame.
+            self.buffer = BytesMut::new();
+        }
+
+        let fields = OwnedFields { bytes: fields, is_json };
+        Ok(Some((head, Payload { fields, body, claim: self.claim.take().map(Arc::new) })))
     }
 }
 
@@ -106,6 +122,7 @@ impl OwnedFields {
 pub(crate) struct Payload {
     fields: OwnedFields,
     pub body: Bytes,
+    claim: Option<Arc<Claim>>,
 }
 
 /// A response from a server.
@@ -120,6 +137,8 @@ pub struct Response {
     /// Version of the server.
     pub version: i32,
     fields: OwnedFields,
+    /// Covers a large body; see [`crate::ClientOptions::claimant`].
+    claim: Option<Arc<Claim>>,
 }
 
 impl Response {
@@ -130,7 +149,13 @@ impl Response {
             body: payload.body,
             version: head.version,
             fields: payload.fields,
+            claim: payload.claim,
         }
+    }
+
+    /// Takes the claim of a large body, unless the response has a clone. Otherwise it ends with the response.
+    pub fn take_claim(&mut self) -> Option<Claim> {
+        Arc::into_inner(self.claim.take()?)
     }
 
     /// Returns the custom fields, for a type's `DecodeExt`.

@@ -14,7 +14,7 @@
 //! - `slots`: connection admission by the [`PeerClass`] of the peer, when there are too many connections
 //! - [`shares`]: divides a limit among callers; used by all servers
 //! - [`holders`]: which [`Caller`] loses a connection when a limit is reached
-//! - `memory`: the budgets for incomplete frames and unsent responses
+//! - `memory`: the budgets for incomplete frames and unsent responses; [`transfers`]: the part that large ones wait for
 //! - [`port_limit`]: the connection limit of HTTP and replication ports
 //! - `open_files`: derives the connection limit from the limit on open files
 //! - [`networks`]: the networks that are allowed to send a PROXY header
@@ -50,6 +50,7 @@ pub mod server;
 pub mod shares;
 mod slots;
 pub mod ticks;
+pub mod transfers;
 pub mod wake_chain;
 
 pub use client::{CallError, Client, ClientOptions};

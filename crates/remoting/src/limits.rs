@@ -1,6 +1,7 @@
 //! Connection limits and statistics of a server. The doc comment of each configurable limit names its setting.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -8,7 +9,9 @@ use parking_lot::Mutex;
 use crate::log_limit::LogRateLimiter;
 use crate::memory::Ledger;
 use crate::networks::Networks;
+use crate::parts::MAX_SPLIT_BYTES;
 use crate::slots::Slots;
+use crate::transfers::Transfers;
 
 /// How long a server with access control waits for the first request of a connection.
 pub const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,6 +35,8 @@ pub struct Limits {
     pub read_buffer: usize,
     /// Maximum bytes of incomplete frames and unsent responses, across all connections. `maxBufferedBytes`.
     pub max_buffered_bytes: usize,
+    /// Maximum bytes of the responses that are being sent in parts. A single one may exceed it.
+    pub max_split_bytes: usize,
     /// Bytes of unsent responses at which a connection pauses reading. `maxUnansweredBytes`.
     pub max_unanswered_bytes: usize,
 }
@@ -47,6 +52,7 @@ impl Default for Limits {
             proxy_protocol_from: Networks::private(),
             read_buffer: 64 * 1024,
             max_buffered_bytes: 256 * 1024 * 1024,
+            max_split_bytes: MAX_SPLIT_BYTES,
             max_unanswered_bytes: 1024 * 1024,
         }
     }
@@ -58,7 +64,7 @@ pub struct Stats {
     /// Open connections.
     pub connections: AtomicUsize,
     /// Bytes of incomplete frames and unsent responses.
-    pub buffered_bytes: AtomicUsize,
+    pub buffered_bytes: Arc<AtomicUsize>,
     /// Connections accepted.
     pub accepted: AtomicU64,
     /// Connections closed before they were served, because there were too many.
@@ -77,6 +83,8 @@ pub struct Stats {
     pub(crate) split_bytes: AtomicUsize,
     /// The evictable reservations, by [`crate::memory::Pool`].
     pub(crate) ledgers: [Mutex<Ledger>; 2],
+    /// The half of `maxBufferedBytes` that large frames and responses wait for.
+    transfers: OnceLock<Arc<Transfers>>,
     /// The admission state: pending connections and the number of admitted ones.
     pub(crate) slots: Mutex<Slots>,
     /// When a connection was last refused, and the rate limiter for logging that.
@@ -84,6 +92,11 @@ pub struct Stats {
 }
 
 impl Stats {
+    pub(crate) fn transfers(&self, limits: &Limits) -> &Arc<Transfers> {
+        self.transfers
+            .get_or_init(|| Transfers::new(limits.max_buffered_bytes / 2, self.buffered_bytes.clone()))
+    }
+
     /// Returns when a connection was last closed because there were too many.
     pub fn last_refused(&self) -> Option<Instant> {
         self.last_refused.lock().0

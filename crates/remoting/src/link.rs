@@ -20,6 +20,7 @@ use crate::mailbox::Mailbox;
 use crate::memory::Reservation;
 use crate::read_buffer::ReadBuffer;
 use crate::server::Shared;
+use crate::transfers::{Claim, MAX_SMALL_BYTES};
 
 /// The buffers that all links of a server borrow.
 pub struct LinkBuffers(Arc<Shared>);
@@ -38,6 +39,8 @@ pub struct Link {
     unsent: Vec<u8>,
     /// Covers `unsent` while the socket is full, with the number of bytes.
     reserved: Option<(Reservation, usize)>,
+    /// Cover the large frames in `unsent`.
+    claims: Vec<Claim>,
     shared: Arc<Shared>,
     owner: Arc<Mailbox>,
 }
@@ -61,12 +64,14 @@ impl Link {
         owner: &Peer,
     ) -> Result<Link, CallError> {
         let (socket, _) = client::open(addr, options).await?;
+        socket.bound_buffers();
         Ok(Link {
             socket,
             input: ReadBuffer::new(buffers.0.clone(), owner.mailbox.clone()),
             may_have_input: true,
             unsent: Vec::new(),
             reserved: None,
+            claims: Vec::new(),
             shared: buffers.0.clone(),
             owner: owner.mailbox.clone(),
         })
@@ -78,6 +83,14 @@ impl Link {
             self.unsent = self.shared.write_buffers.take();
         }
         &mut self.unsent
+    }
+
+    /// Keeps the claim of the owner's frame, if it has one, until its copy in [`Link::queue`] is sent.
+    #[inline]
+    pub fn cover(&mut self, frame: &FrameView<'_>) {
+        if frame.body.len() > MAX_SMALL_BYTES {
+            self.claims.extend(self.owner.take_frame_claim());
+        }
     }
 
     pub fn unsent_bytes(&self) -> usize {
@@ -92,7 +105,10 @@ impl Link {
         if !self.unsent.is_empty() {
             self.write()?;
         }
-        if !self.may_have_input && self.socket.tcp().try_io(Interest::READABLE, || Ok(())).is_err() {
+        if !self.may_have_input
+            && !self.input.awaits_memory()
+            && self.socket.tcp().try_io(Interest::READABLE, || Ok(())).is_err()
+        {
             return Ok(());
         }
 
@@ -104,15 +120,23 @@ impl Link {
         let (used, _) = handled.map_err(CloseReason::from)?;
 
         self.input.consume(used);
-        Ok(self.input.shrink()?)
+
+        // With TLS, the rest of a frame that has just got its memory may already be decrypted.
+        let was_waiting = self.input.awaits_memory();
+        self.input.shrink()?;
+        self.may_have_input |= was_waiting && !self.input.awaits_memory();
+        Ok(())
     }
 
     /// Returns whether [`Link::exchange`] may make progress, and otherwise wakes the task when it may.
-    pub fn poll_ready(&self, cx: &mut Context<'_>) -> Poll<()> {
+    pub fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let tcp = self.socket.tcp();
-        let is_ready = self.may_have_input
-            || tcp.poll_read_ready(cx).is_ready()
-            || (!self.unsent.is_empty() && tcp.poll_write_ready(cx).is_ready());
+        let may_read = if self.input.awaits_memory() {
+            self.input.poll_memory(cx.waker()).is_ready()
+        } else {
+            self.may_have_input || tcp.poll_read_ready(cx).is_ready()
+        };
+        let is_ready = may_read || (!self.unsent.is_empty() && tcp.poll_write_ready(cx).is_ready());
         if is_ready { Poll::Ready(()) } else { Poll::Pending }
     }
 
@@ -138,19 +162,20 @@ impl Link {
         self.unsent.clear();
         self.shared.write_buffers.put(std::mem::take(&mut self.unsent));
         self.reserved = None;
+        self.claims.clear();
         Ok(())
     }
 
     #[cold]
     fn keep_unsent(&mut self, written: usize) -> Result<(), CloseReason> {
         self.unsent.drain(..written);
-        let bytes = self.unsent.len();
+        let bytes = self.unsent.len().saturating_sub(self.claims.iter().map(Claim::bytes).sum());
         if self.reserved.as_ref().is_some_and(|(_, reserved)| *reserved == bytes) {
             return Ok(());
         }
 
         // The budget covers only the content of the buffer.
-        self.unsent.shrink_to(2 * bytes);
+        self.unsent.shrink_to(2 * self.unsent.len());
         self.reserved = None;
         let reservation = self.owner.reserve_buffer(bytes).ok_or(CloseReason::Budget(bytes))?;
         self.reserved = Some((reservation, bytes));

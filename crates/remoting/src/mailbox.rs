@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::holders::Caller;
-use crate::limits::Stats;
+use crate::limits::{Limits, Stats};
 use crate::memory::{Account, Pool, Reservation};
+use crate::transfers::{Claim, Claimant, Transfers};
 
 /// Maximum bytes of unsolicited frames that may be queued for a connection.
 const MAX_FRAME_BYTES: usize = 256 * 1024;
@@ -18,7 +19,6 @@ const MAX_FRAME_BYTES: usize = 256 * 1024;
 const FREE_FRAME_BYTES: usize = 4 * 1024;
 
 /// The mailbox of one connection.
-#[derive(Default)]
 pub struct Mailbox {
     inner: Mutex<Inner>,
     notify: Notify,
@@ -28,6 +28,16 @@ pub struct Mailbox {
     evicted: AtomicBool,
     /// `None` for a mailbox that belongs to no server's connection.
     account: Option<Account>,
+    claimant: Arc<Claimant>,
+    /// See [`Mailbox::cover`].
+    covers: Mutex<Vec<Claim>>,
+    has_covers: AtomicBool,
+}
+
+impl Default for Mailbox {
+    fn default() -> Mailbox {
+        Mailbox::with(None, Transfers::new(usize::MAX, Arc::default()).claimant(Caller::Member))
+    }
 }
 
 #[derive(Default)]
@@ -44,12 +54,31 @@ impl fmt::Debug for Mailbox {
 }
 
 impl Mailbox {
-    pub(crate) fn new(stats: Arc<Stats>, max_buffered_bytes: usize, caller: Caller) -> Arc<Mailbox> {
+    pub(crate) fn new(stats: Arc<Stats>, limits: &Limits, caller: Caller) -> Arc<Mailbox> {
+        let Limits { max_buffered_bytes, max_split_bytes, .. } = *limits;
+        let claimant = stats.transfers(limits).claimant(caller.clone());
+
         Arc::new_cyclic(|mailbox| {
+            let caller = Mutex::new(caller);
             let account =
-                Account { stats, max_buffered_bytes, caller: Mutex::new(caller), mailbox: mailbox.clone() };
-            Mailbox { account: Some(account), ..Mailbox::default() }
+                Account { stats, max_buffered_bytes, max_split_bytes, caller, mailbox: mailbox.clone() };
+            Mailbox::with(Some(account), claimant)
         })
+    }
+
+    fn with(account: Option<Account>, claimant: Arc<Claimant>) -> Mailbox {
+        Mailbox {
+            inner: Mutex::default(),
+            notify: Notify::new(),
+            has_items: AtomicBool::new(false),
+            closing: AtomicBool::new(false),
+            draining: AtomicBool::new(false),
+            evicted: AtomicBool::new(false),
+            account,
+            claimant,
+            covers: Mutex::default(),
+            has_covers: AtomicBool::new(false),
+        }
     }
 
     /// Lets `encode` append frames to the send queue. Returns false without sending if the connection is closing, if
@@ -110,6 +139,43 @@ impl Mailbox {
         self.reserve(Pool::Buffers, bytes, 0)
     }
 
+    /// Returns the connection's access to the memory for large frames and responses.
+    #[inline]
+    pub fn claimant(&self) -> &Arc<Claimant> {
+        &self.claimant
+    }
+
+    /// Keeps a granted claim until the connection has handled the current event and written its output. Called by the
+    /// task that runs the connection.
+    pub fn cover(&self, claim: Claim) {
+        self.covers.lock().push(claim);
+        self.has_covers.store(true, Ordering::Relaxed);
+    }
+
+    /// Takes the claim of the large frame that is being handled, for a session that keeps a copy of it for another server.
+    pub fn take_frame_claim(&self) -> Option<Claim> {
+        let claim = self.covers.lock().pop();
+        claim.map(Claim::detach)
+    }
+
+    pub(crate) fn covered_bytes(&self) -> usize {
+        self.covers.lock().iter().map(Claim::bytes).sum()
+    }
+
+    #[inline]
+    pub(crate) fn release_covers(&self) {
+        if self.has_covers.load(Ordering::Relaxed) {
+            self.drop_covers();
+        }
+    }
+
+    #[cold]
+    fn drop_covers(&self) {
+        self.has_covers.store(false, Ordering::Relaxed);
+        let covers = std::mem::take(&mut *self.covers.lock());
+        drop(covers);
+    }
+
     /// Closes the connection without waiting for the peer to read. Returns false if it was already evicted.
     pub(crate) fn evict(&self) -> bool {
         let is_first = !self.evicted.swap(true, Ordering::Relaxed);
@@ -135,6 +201,7 @@ impl Mailbox {
 
     /// Sets the caller that further reservations belong to.
     pub(crate) fn set_caller(&self, caller: &Caller) {
+        self.claimant.set_caller(caller);
         if let Some(account) = &self.account {
             account.caller.lock().clone_from(caller);
         }
@@ -143,6 +210,7 @@ impl Mailbox {
     /// Releases the queued frames of a connection that has ended. Tables may refer to its mailbox for longer.
     pub(crate) fn discard(&self) {
         self.close();
+        self.drop_covers();
         *self.inner.lock() = Inner::default();
     }
 

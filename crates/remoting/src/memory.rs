@@ -1,5 +1,5 @@
 //! Accounts for the memory that connections hold while they wait for their peers. When a budget is exhausted, closes
-//! the connections that [`crate::holders`] selects.
+//! the connections that [`crate::holders`] selects. Large frames and responses wait for [`crate::transfers`] instead.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,7 +24,7 @@ const UNTRACKED_FRACTION: usize = 16;
 pub(crate) enum Pool {
     /// `maxBufferedBytes`.
     Buffers,
-    /// [`MAX_SPLIT_BYTES`].
+    /// [`crate::Limits::max_split_bytes`].
     Parts,
 }
 
@@ -49,6 +49,7 @@ pub(crate) struct Ledger {
 pub(crate) struct Account {
     pub stats: Arc<Stats>,
     pub max_buffered_bytes: usize,
+    pub max_split_bytes: usize,
     pub caller: Mutex<Caller>,
     pub mailbox: Weak<Mailbox>,
 }
@@ -59,7 +60,8 @@ impl Account {
     pub fn reserve(&self, pool: Pool, bytes: usize, final_bytes: usize) -> Option<Reservation> {
         let (name, limit) = match pool {
             Pool::Buffers => ("maxBufferedBytes", self.max_buffered_bytes),
-            Pool::Parts => ("MAX_SPLIT_BYTES", MAX_SPLIT_BYTES),
+            // A slave cannot join without its tables, however little memory the master has.
+            Pool::Parts => ("MAX_SPLIT_BYTES", self.max_split_bytes.max(bytes).min(MAX_SPLIT_BYTES)),
         };
         let used = pool.used(&self.stats);
         let take = |limit| {

@@ -18,7 +18,7 @@ use protocol::requests::NoFields;
 use crate::mailbox::Mailbox;
 use crate::memory::{Pool, Reservation};
 
-/// Maximum total size of the responses that a server is sending in parts, and therefore of a single one. They do not
+/// Maximum size of a response in parts, and of all that a server with ample memory is sending. They do not
 /// count against `maxBufferedBytes`, so that a joining slave and clients do not compete for one budget.
 pub const MAX_SPLIT_BYTES: usize = 512 << 20;
 /// Body size of one part.
@@ -75,7 +75,7 @@ pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<
             }
             Some(false) if length <= MAX_SPLIT_BYTES => (
                 ResponseCode::SYSTEM_BUSY,
-                format!("and the {MAX_SPLIT_BYTES} bytes for large responses are in use; retry later"),
+                "and the memory for large responses is in use; retry later".to_owned(),
             ),
             Some(false) => (
                 ResponseCode::SYSTEM_ERROR,
@@ -120,7 +120,7 @@ mod tests {
     use protocol::requests::Fields;
 
     use super::*;
-    use crate::{Caller, Stats};
+    use crate::{Caller, Limits, Stats};
 
     /// Fits a small response, an oversized frame and another small response; returns opaque id, code and body size of each frame.
     fn fitted(flag: i32, budget: Option<&mut Budget>) -> Vec<(i32, i32, usize)> {
@@ -143,7 +143,11 @@ mod tests {
     fn oversized_frame_is_split_rejected_or_dropped_without_affecting_others() {
         let (before, after, part) = ((1, 7, 5), (3, 7, 6), (2, 0, PART_SIZE));
         let stats = Arc::<Stats>::default();
-        let mut budget = Budget::new(Mailbox::new(stats.clone(), 0, Caller::Address([127, 0, 0, 1].into())));
+        let mut budget = Budget::new(Mailbox::new(
+            stats.clone(),
+            &Limits::default(),
+            Caller::Address([127, 0, 0, 1].into()),
+        ));
         assert_eq!(
             fitted(FLAG_RESPONSE, Some(&mut budget)),
             [before, part, part, part, part, (2, 7, 1), after]
@@ -160,10 +164,17 @@ mod tests {
     }
 
     #[test]
+    fn one_response_may_exceed_a_small_budget() {
+        let limits = Limits { max_split_bytes: MAX_FRAME, ..Limits::default() };
+        let mut budget = Budget::new(Mailbox::new(Arc::default(), &limits, Caller::Member));
+        assert_eq!([budget.take(3 * MAX_FRAME), budget.take(MAX_FRAME)], [true, false]);
+    }
+
+    #[test]
     fn unread_parts_of_a_user_make_room_for_a_member() {
         let stats = Arc::<Stats>::default();
         let [mut user, mut member] = [Caller::User("a".into()), Caller::Member]
-            .map(|caller| Budget::new(Mailbox::new(stats.clone(), 0, caller)));
+            .map(|caller| Budget::new(Mailbox::new(stats.clone(), &Limits::default(), caller)));
         assert!(user.take(MAX_SPLIT_BYTES));
         assert!(!member.take(MAX_SPLIT_BYTES + 1) && !user.mailbox.is_evicted());
         assert!(member.take(MAX_FRAME) && user.mailbox.is_evicted());

@@ -1,9 +1,10 @@
-//! The read buffer of a server connection. A connection holds a full-size buffer only while it is being read. An
+//! The read buffer of a server connection. A connection holds a full-size buffer only while it is being read. A small
 //! incomplete frame uses memory in proportion to the bytes received, which counts against the budget shared by all
-//! connections.
+//! connections. A large one waits until it has a claim for its whole length, so every frame that has memory can finish.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::{Poll, Waker};
 
 use protocol::frame::{Decoded, Decoder, FrameView, MalformedFrame};
 use tls::Socket;
@@ -13,6 +14,7 @@ use crate::connection::CloseReason;
 use crate::mailbox::Mailbox;
 use crate::memory::{Pool, Reservation};
 use crate::server::Shared;
+use crate::transfers::{Claim, MAX_SMALL_BYTES, MIN_PROGRESS_BYTES};
 
 /// Bytes that were read from a connection and not handled yet.
 pub(crate) struct ReadBuffer {
@@ -23,12 +25,23 @@ pub(crate) struct ReadBuffer {
     filled: usize,
     /// The buffer's share of the memory budget. `None` while it is a pooled read buffer in use.
     reserved: Option<Reservation>,
-    /// The length of the first incomplete frame, if it is larger than the buffer.
+    /// The length of the first incomplete frame, as far as it is known.
     wanted: usize,
+    large: Option<Box<LargeFrame>>,
     /// When the first bytes of the incomplete frame arrived.
     pub frame_started: Option<Instant>,
     shared: Arc<Shared>,
     mailbox: Arc<Mailbox>,
+}
+
+/// An incomplete frame that needs a claim.
+struct LargeFrame {
+    claim: Claim,
+    /// Whether the claim is granted, and the buffer has the frame's length.
+    has_buffer: bool,
+    /// How many bytes had arrived at `progressed_at`.
+    progress: usize,
+    progressed_at: Instant,
 }
 
 impl ReadBuffer {
@@ -40,27 +53,51 @@ impl ReadBuffer {
             filled: 0,
             reserved: None,
             wanted: 0,
+            large: None,
             frame_started: None,
             shared,
             mailbox,
         }
     }
 
-    /// Returns the size of the buffer if it does not count against the memory budget.
-    pub fn unreserved_bytes(&self) -> usize {
-        if self.reserved.is_none() { self.buffer.len() } else { 0 }
+    /// Returns whether reading has to wait for a claim; see [`ReadBuffer::poll_memory`].
+    #[inline]
+    pub fn awaits_memory(&self) -> bool {
+        self.large.as_ref().is_some_and(|large| !large.has_buffer)
+    }
+
+    /// Returns whether [`ReadBuffer::read`] has the memory to continue, and otherwise wakes `waker` when it has.
+    pub fn poll_memory(&mut self, waker: &Waker) -> Poll<()> {
+        self.large.as_mut().map_or(Poll::Ready(()), |large| large.claim.poll(waker))
+    }
+
+    /// Returns when the peer last made progress with a frame that holds a claim.
+    #[inline]
+    pub fn progressed_at(&self) -> Option<Instant> {
+        self.large.as_ref().filter(|large| large.has_buffer).map(|large| large.progressed_at)
     }
 
     /// Reads once. Returns `None` if no data was available, and otherwise whether the socket is now known to be empty.
     pub fn read(&mut self, stream: &mut Socket) -> Result<Option<bool>, CloseReason> {
-        if self.filled == self.buffer.len() {
-            self.grow()?;
+        if (self.filled == self.buffer.len() || self.needs_claim()) && !self.grow()? {
+            return Ok(None);
         }
-        match stream.try_drain(&mut self.buffer[self.filled..]) {
+
+        let mut space = &mut self.buffer[self.filled..];
+        if self.mailbox.claimant().is_contended() && self.large.is_none() {
+            // The frame may have to wait, and would keep whatever was read of it.
+            let bytes = space.len().min(MIN_PROGRESS_BYTES);
+            space = &mut space[..bytes];
+        }
+
+        match stream.try_drain(space) {
             Ok((0, _)) => Err(CloseReason::Eof),
             Ok((n, is_drained)) => {
                 self.filled += n;
                 self.shared.stats.bytes_in.fetch_add(n as u64, Ordering::Relaxed);
+                if self.large.is_some() {
+                    self.on_large_read();
+                }
                 Ok(Some(is_drained))
             }
             Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => Ok(None),
@@ -68,27 +105,83 @@ impl ReadBuffer {
         }
     }
 
-    /// Takes a pooled read buffer or doubles the current one, but never beyond the size of the incomplete frame. Memory
-    /// therefore stays proportional to the bytes received.
-    fn grow(&mut self) -> Result<(), CloseReason> {
+    #[cold]
+    fn on_large_read(&mut self) {
+        if let Some(large) = self.large.take_if(|_| self.filled == self.wanted) {
+            self.mailbox.cover(large.claim);
+        } else if let Some(large) = &mut self.large
+            && self.filled >= large.progress + MIN_PROGRESS_BYTES
+        {
+            large.progress = self.filled;
+            large.progressed_at = Instant::now();
+        }
+    }
+
+    /// Makes room for a read. Returns false if a large frame has to wait for that.
+    fn grow(&mut self) -> Result<bool, CloseReason> {
+        if self.needs_claim() {
+            return self.claim_frame();
+        }
+
         let min_len = self.shared.limits.read_buffer;
         if self.buffer.len() < min_len {
             let mut buffer = self.shared.read_buffers.take();
             buffer.resize(min_len, 0);
             buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
             self.replace(buffer);
-            return Ok(());
+            return Ok(true);
         }
         let size = (self.buffer.len() * 2).min(self.wanted.max(self.buffer.len() + 1));
         self.reserve(size)?;
         self.buffer.resize(size, 0);
-        Ok(())
+        Ok(true)
+    }
+
+    #[inline]
+    fn needs_claim(&self) -> bool {
+        self.wanted > MAX_SMALL_BYTES && self.filled >= MIN_PROGRESS_BYTES
+    }
+
+    /// Claims the length of the incomplete frame, unless that is done. Returns whether the frame has its buffer.
+    #[cold]
+    fn claim_frame(&mut self) -> Result<bool, CloseReason> {
+        let bytes = self.wanted;
+        if bytes > self.shared.limits.max_buffered_bytes {
+            return Err(CloseReason::Budget(bytes));
+        }
+
+        let now = Instant::now();
+        let large = self.large.get_or_insert_with(|| {
+            let claim = self.mailbox.claimant().claim(bytes);
+            Box::new(LargeFrame { claim, has_buffer: false, progress: self.filled, progressed_at: now })
+        });
+        if large.has_buffer {
+            return Ok(true);
+        }
+        if !large.claim.is_granted() {
+            // It is not the peer that delays the frame.
+            self.frame_started = None;
+            return Ok(false);
+        }
+
+        large.has_buffer = true;
+        large.progressed_at = now;
+        self.frame_started.get_or_insert(now);
+        let mut buffer = vec![0; bytes];
+        buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
+        self.replace(buffer);
+
+        // The claim may have taken the total over the limit. Any reservation then evicts those that hold more.
+        drop(self.mailbox.reserve(Pool::Buffers, 1, bytes));
+        Ok(true)
     }
 
     /// Shrinks the buffer to the bytes that are not handled yet. Called when the socket is empty or reading pauses.
     pub fn shrink(&mut self) -> Result<(), CloseReason> {
         if self.filled == 0 {
             self.replace(Vec::new());
+        } else if self.needs_claim() && self.claim_frame()? {
+            // The claim covers the buffer.
         } else if self.filled - self.start <= self.buffer.len() / 2 {
             let rest = self.buffer[self.start..self.filled].to_vec();
             (self.start, self.filled) = (0, rest.len());
@@ -103,7 +196,11 @@ impl ReadBuffer {
     /// Sets the buffer's share of the memory budget to `bytes`.
     fn reserve(&mut self, bytes: usize) -> Result<(), CloseReason> {
         self.reserved = None;
-        let reserved = self.mailbox.reserve(Pool::Buffers, bytes, self.wanted.saturating_sub(bytes));
+        let reserved = self.mailbox.reserve(
+            Pool::Buffers,
+            bytes,
+            self.wanted.min(MAX_SMALL_BYTES).saturating_sub(bytes),
+        );
         self.reserved = Some(reserved.ok_or(CloseReason::Budget(bytes))?);
         Ok(())
     }
@@ -126,6 +223,7 @@ impl ReadBuffer {
                 Decoded::Frame(frame, used) => {
                     at += used;
                     if !each(frame) {
+                        self.wanted = 0;
                         break Ok((at, at < self.filled));
                     }
                 }

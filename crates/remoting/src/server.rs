@@ -328,7 +328,7 @@ pub(crate) struct ConnectionGuard {
 
 impl ConnectionGuard {
     fn new(id: u64, caller: Caller, timeout: Option<Duration>, shared: Arc<Shared>) -> ConnectionGuard {
-        let mailbox = Mailbox::new(shared.stats.clone(), shared.limits.max_buffered_bytes, caller.clone());
+        let mailbox = Mailbox::new(shared.stats.clone(), &shared.limits, caller.clone());
         shared.stats.connections.fetch_add(1, Ordering::Relaxed);
         shared.stats.accepted.fetch_add(1, Ordering::Relaxed);
         shared.stats.slots.lock().add(id, caller.clone(), mailbox.clone(), Instant::now(), timeout);

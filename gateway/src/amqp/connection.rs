@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use daemon::tls::Socket;
+use remoting::transfers::{MAX_SMALL_BYTES, STALL_TIMEOUT};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until, timeout};
@@ -18,6 +19,7 @@ use super::links::Links;
 use super::sender::Sender;
 use super::{Amqp, frame};
 use crate::peer::Peer;
+use crate::upload;
 
 const READ_SIZE: usize = 8 << 10;
 /// Backpressure threshold: reading pauses while more than this many bytes wait to be written.
@@ -72,10 +74,12 @@ async fn run_connection(
     let endpoint = Endpoint::new(client_id, limits, peer.share(&amqp.link_bytes));
     let mut links = Links::new(amqp.clone(), endpoint, peer.clone(), login, sender, done);
     links.endpoint.is_qpid_jms = is_qpid_jms;
+    let has_stalled = socket.stall_check();
     let ((mut reader, mut writer), wake) = (tokio::io::split(socket), links.wake.clone());
     let (mut writing, mut is_flushed) = (Bytes::from(output), false);
     let (mut close_requested, mut is_closing, mut last_activity) =
         (pin!(peer.close_requested()), false, Instant::now());
+    let mut written_at = Instant::now();
     loop {
         links.handle_events();
         if !is_closing {
@@ -92,12 +96,14 @@ async fn run_connection(
         let due = if is_closing { None } else { links.pump(Instant::now()) };
         if writing.is_empty() && !links.endpoint.output.is_empty() {
             (writing, is_flushed) = (std::mem::take(&mut links.endpoint.output).into(), false);
+            written_at = Instant::now();
         }
         let _buffered = peer.bytes.force_acquire(
             input.len() + writing.len() + links.endpoint.output.len() + links.endpoint.partial_bytes(),
         );
         let (is_read_paused, is_congested) =
             (is_closing || !links.has_capacity(), links.endpoint.output.len() > MAX_UNWRITTEN);
+        let holds_memory = writing.len() + links.endpoint.output.len() > MAX_SMALL_BYTES;
         input.reserve(READ_SIZE);
         tokio::select! {
             read = reader.read_buf(&mut input), if !is_read_paused && !is_congested => match read {
@@ -105,11 +111,29 @@ async fn run_connection(
                 _ => links.endpoint.close(None),
             },
             written = write_some(&mut writer, &mut writing), if !is_flushed => match written {
-                Ok(is_all) => (is_flushed, last_activity) = (is_all, if is_congested { Instant::now() } else { last_activity }),
+                Ok(is_all) => {
+                    is_flushed = is_all;
+                    written_at = Instant::now();
+                    last_activity = if is_congested { written_at } else { last_activity };
+                }
                 Err(_) => links.endpoint.close(None),
             },
             Some(done) = reports.recv() => links.on_done(done),
             () = wake.notified() => {}
+            () = upload::changed(&mut links.upload) => {
+                let is_reading = !is_read_paused && !is_congested;
+                if let Some(Err(error)) = links.upload.as_mut().map(|upload| upload.check(is_reading)) {
+                    links.fail(&error.into());
+                }
+            }
+            () = sleep_until(written_at + STALL_TIMEOUT), if holds_memory => {
+                written_at = Instant::now();
+                if peer.gateway.is_half_full() && has_stalled() {
+                    links.fail(&Condition::Limit.error(format_args!("nothing was read for {STALL_TIMEOUT:?} while others wait for maxBufferedBytes")));
+                    links.handle_events();
+                    return Vec::new();
+                }
+            }
             () = sleep_until(due.unwrap_or(last_activity)), if due.is_some() => {}
             _ = rechecks.tick(), if !is_closing => links.recheck(),
             _ = heartbeats.tick() => {
@@ -136,12 +160,16 @@ fn take_frames(links: &mut Links, peer: &Peer, input: &mut BytesMut) -> Result<(
         let size = frame.size;
         links.endpoint.on_frame(&frame)?;
         links.handle_events();
+        links.on_frame_handled();
         input.advance(size);
     }
     // A peer needs no permission to leave a frame incomplete, or responses unread.
     let is_accumulating = (input.len() > READ_SIZE && links.has_capacity())
         || links.endpoint.output.len() > unwritten.max(READ_SIZE);
-    if links.endpoint.partial_bytes() > partial || (is_accumulating && peer.bytes.is_share_exhausted()) {
+    let claimed = if links.upload.is_some() { peer.gateway.config.max_message_size } else { 0 };
+    if links.endpoint.partial_bytes() > partial.max(claimed)
+        || (is_accumulating && peer.bytes.is_share_exhausted())
+    {
         peer.bytes.try_acquire(0)?;
     }
     Ok(())

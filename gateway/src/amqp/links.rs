@@ -11,6 +11,7 @@ use frontend::now_ms;
 use frontend::throttle::Throttle;
 use futures::FutureExt;
 use remoting::containment::contain;
+use remoting::transfers::MAX_SMALL_BYTES;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
@@ -31,6 +32,7 @@ use super::{Amqp, code, destination, owner};
 use crate::login::Login;
 use crate::peer::Peer;
 use crate::state::Gateway;
+use crate::upload::Upload;
 
 /// Reading from the socket pauses while this many bytes wait to be stored.
 const MAX_SENDING_BYTES: usize = 1 << 20;
@@ -39,6 +41,8 @@ pub struct Links {
     pub endpoint: Endpoint<Unsettled>,
     /// Notified by feeds.
     pub wake: Arc<Notify>,
+    /// Set while a message of several frames is incomplete.
+    pub upload: Option<Box<Upload>>,
     amqp: Arc<Amqp>,
     peer: Peer,
     login: Login,
@@ -100,6 +104,7 @@ impl Links {
         Links {
             endpoint,
             wake,
+            upload: None,
             amqp,
             peer,
             login,
@@ -122,7 +127,20 @@ impl Links {
         // Acknowledgements can be behind throttled messages. Link credit limits those, so read on while memory is ample.
         let reads_ahead =
             || !self.throttle.send_delay().is_zero() && gateway.bytes.used() < config.max_buffered_bytes / 8;
-        (self.sending_bytes < MAX_SENDING_BYTES || reads_ahead()) && self.tasks < config.amqp_max_links
+        (self.sending_bytes < MAX_SENDING_BYTES || reads_ahead())
+            && self.tasks < config.amqp_max_links
+            && self.upload.as_ref().is_none_or(|upload| upload.is_granted())
+    }
+
+    /// Claims memory for incomplete messages. AMQP does not announce their size, so the claim is for the largest.
+    pub fn on_frame_handled(&mut self) {
+        let received = self.endpoint.partial_bytes();
+        if received == 0 {
+            self.upload = None;
+        } else if received > MAX_SMALL_BYTES {
+            let max_bytes = self.peer.gateway.config.max_message_size;
+            self.upload.get_or_insert_with(|| Upload::new(&self.peer, max_bytes)).on_received(received);
+        }
     }
 
     pub fn is_idle(&self) -> bool {
@@ -288,7 +306,8 @@ impl Links {
         target: Option<String>,
         bytes: Result<Vec<u8>, Error>,
     ) -> Result<(), Error> {
-        let pending = bytes.and_then(|bytes| self.check(target, bytes.into()));
+        let pending =
+            bytes.and_then(|bytes| self.check(target, bytes.into(), delivery.transaction.is_none()));
         if let Some(id) = delivery.transaction {
             let transaction = self.transactions.get_mut(&id).ok_or_else(unknown_transaction)?;
             self.throttle.on_sent(pending.as_ref().map_or(0, |pending| pending.message.size()));
@@ -296,14 +315,17 @@ impl Links {
             transaction.send(pending, self.peer.gateway.config.max_message_size)?;
             self.endpoint.settle(delivery, Ok(()));
         } else {
-            let pending = pending?;
+            let mut pending = pending?;
+            if pending.size() > MAX_SMALL_BYTES {
+                pending.claim = self.upload.take().map(|upload| upload.finish());
+            }
             self.sending_bytes += pending.size();
             let _ = self.pending_sends.send((delivery, pending));
         }
         Ok(())
     }
 
-    fn check(&self, target: Option<String>, bytes: Bytes) -> Result<PendingSend, Error> {
+    fn check(&self, target: Option<String>, bytes: Bytes, is_stored_now: bool) -> Result<PendingSend, Error> {
         let sections = Sections::read(&bytes)?;
         let topic = target.map_or_else(|| target_of(sections.to().unwrap_or("")), Ok)?;
         let is_temporary = is_temporary_address(&topic);
@@ -312,11 +334,14 @@ impl Links {
         }
         let mut message = sections.to_outgoing(&bytes, now_ms())?;
         let topic = if is_temporary { temporary::redirect(&mut message, &topic)? } else { topic };
-        let permit = self
-            .peer
-            .bytes
-            .try_acquire(bytes.len() + message.properties.capacity() + size_of::<PendingSend>())?;
-        Ok(PendingSend { topic, message, throttle: self.throttle.clone(), _bytes: permit })
+        let size = bytes.len() + message.properties.capacity() + size_of::<PendingSend>();
+        let is_claimed = self.upload.is_some() && bytes.len() > MAX_SMALL_BYTES && is_stored_now;
+        let permit = if is_claimed {
+            self.peer.bytes.force_acquire(size)
+        } else {
+            self.peer.bytes.try_acquire(size)?
+        };
+        Ok(PendingSend { topic, message, throttle: self.throttle.clone(), _bytes: permit, claim: None })
     }
 
     /// Handles a message to the coordinator.

@@ -3,6 +3,7 @@
 use frontend::budget::Permit;
 use frontend::throttle::Throttle;
 use protocol::properties::{self, names};
+use remoting::transfers::Claim;
 
 use crate::message::Outgoing;
 
@@ -15,6 +16,8 @@ pub struct PendingSend {
     pub message: Outgoing,
     pub throttle: Throttle,
     pub _bytes: Permit,
+    /// Set for a large message outside a transaction.
+    pub claim: Option<Claim>,
 }
 
 impl PendingSend {

@@ -26,6 +26,7 @@ use protocol::requests::{
     PullMessage,
 };
 use remoting::Response;
+use remoting::transfers::MAX_SMALL_BYTES;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::endpoint::Outcome;
@@ -45,6 +46,8 @@ const SUBSCRIPTION_LONG_POLL: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Pause after a pull has found only other destinations' messages, so that a busy topic does not cause a busy loop.
 const SKIP_DELAY: Duration = Duration::from_millis(5);
+/// How often a reader looks for memory after it has given back a large response, and how many times at most.
+const MEMORY_CHECKS: (Duration, usize) = (Duration::from_millis(20), 50);
 /// How many records are read again at a time. Each can have `maxMessageSize`.
 const MAX_RELOADS: usize = 4;
 /// Retries that brokers allow beyond a consumer group's `retryMaxTimes`.
@@ -123,9 +126,15 @@ impl Reader {
             self.refresh_max_retries().await?;
         }
         let response = self.request(max_messages as i32, Duration::ZERO, holder.name()).await?;
+        if response.body.len() > MAX_SMALL_BYTES && self.gateway.is_half_full() {
+            // All readers may have found memory before the first response arrived. Dropping popped messages releases them.
+            drop((self.messages(&response, holder)?, response));
+            return Ok(self.wait_for_memory().await);
+        }
         let has_more = match response.code {
             ResponseCode::SUCCESS => {
-                self.add_to_feed(&response, wanted.epoch, holder).map(|()| !response.body.is_empty())?
+                self.feed.on_fetched(self.messages(&response, holder)?, wanted.epoch);
+                !response.body.is_empty()
             }
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
@@ -137,6 +146,18 @@ impl Reader {
         let is_truncated = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
         let next = if is_truncated { end } else { numeric_field(&response, "nextBeginOffset")? };
         Ok(std::mem::replace(offset, next) != next && next < end)
+    }
+
+    /// Returns false if there is still no memory after a while. Consumers that drain their links must not wait longer.
+    async fn wait_for_memory(&self) -> bool {
+        let (interval, times) = MEMORY_CHECKS;
+        for _ in 0..times {
+            sleep(interval).await;
+            if !self.gateway.is_half_full() {
+                return true;
+            }
+        }
+        false
     }
 
     /// Reads the record of a message again whose copy was dropped.
@@ -160,7 +181,7 @@ impl Reader {
         Ok(())
     }
 
-    fn add_to_feed(&self, response: &Response, epoch: u64, holder: &Holder) -> Result<()> {
+    fn messages(&self, response: &Response, holder: &Holder) -> Result<Vec<Message>> {
         let Subscription { topic, group, selector, tag, .. } = &self.feed.subscription;
         let broker = Arc::<str>::from(&*self.broker);
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
@@ -200,8 +221,7 @@ impl Reader {
                 guard.settle(Outcome::Accepted);
             }
         }
-        self.feed.on_fetched(messages, epoch);
-        Ok(())
+        Ok(messages)
     }
 
     /// Long-polls until messages may be available.

@@ -16,6 +16,7 @@ use futures::future::OptionFuture;
 use mqtt_proto::v5::{Disconnect, DisconnectReasonCode, Packet, Publish};
 use mqtt_proto::{QosPid, TopicName};
 use protocol::mqtt::SessionState;
+use remoting::transfers::{MAX_SMALL_BYTES, MIN_PROGRESS_BYTES};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until};
 
@@ -31,6 +32,7 @@ use super::socket::{self, BufferedSocket};
 use super::subscriptions::Subscriptions;
 use super::{Mqtt, mapping};
 use crate::peer::Peer;
+use crate::upload::{self, Upload};
 
 /// Reading from a client pauses while this many bytes of responses wait to be written.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
@@ -61,6 +63,8 @@ pub struct Connection<'a> {
     session: &'a Session<'a>,
     subscriptions: &'a Subscriptions<'a>,
     inbound: Inbound<'a>,
+    /// Set while a large packet is incomplete.
+    upload: Option<Box<Upload>>,
     deliveries: Deliveries<'a>,
     aliases: HashMap<u16, (TopicName, Permit)>,
     /// Packet identifiers of an MQTT 5 client's QoS 2 messages that it has not released.
@@ -104,6 +108,7 @@ impl<'a> Connection<'a> {
             session,
             subscriptions,
             inbound: Inbound::new(session, subscriptions),
+            upload: None,
             deliveries: Deliveries::new(session, subscriptions, state.in_flight),
             aliases: HashMap::new(),
             unreleased: Vec::new(),
@@ -135,6 +140,13 @@ impl<'a> Connection<'a> {
                 Some(response) = self.inbound.next() => self.on_response(response)?,
                 Some(progress) = self.deliveries.progress() => progress?,
                 Some(()) = pause => {}
+                () = upload::changed(&mut self.upload) => {
+                    // The time in which the packet waited for memory was the gateway's.
+                    if !wants_input {
+                        self.last_activity = Instant::now();
+                    }
+                    self.check_upload()?;
+                }
                 () = outbox.changed.notified() => {}
                 () = &mut tick => {
                     self.catch_up()?;
@@ -209,7 +221,39 @@ impl<'a> Connection<'a> {
     }
 
     fn accepts_packets(&self) -> bool {
-        !self.inbound.is_full() && self.stream.out.len() < MAX_RESPONSE_BYTES
+        !self.is_paused() && self.stream.out.len() < MAX_RESPONSE_BYTES
+    }
+
+    /// Returns whether the gateway keeps the client waiting.
+    fn is_paused(&self) -> bool {
+        self.inbound.is_full() || self.upload.as_ref().is_some_and(|upload| !upload.is_granted())
+    }
+
+    /// Accounts for an incomplete packet. Returns whether more of it may be read.
+    fn on_incomplete(&mut self) -> Result<bool, Rejection> {
+        let peer = &self.session.login.peer;
+        let received = self.stream.input().len();
+        let is_large = |size: &usize| *size > MAX_SMALL_BYTES && received >= MIN_PROGRESS_BYTES;
+
+        if let Some(size) = Frame::announced_size(self.stream.input()).filter(is_large) {
+            let upload = self.upload.get_or_insert_with(|| Upload::new(peer, size));
+            if upload.is_granted() {
+                upload.on_received(received);
+                self.stream.expect(size);
+            }
+            self.stream.count_input(&peer.bytes);
+            return Ok(upload.is_granted());
+        }
+        self.stream.charge_input(&peer.bytes)?;
+        Ok(true)
+    }
+
+    #[cold]
+    fn check_upload(&mut self) -> Result<(), End> {
+        self.catch_up()?;
+
+        let is_reading = self.accepts_packets();
+        Ok(self.upload.as_mut().map_or(Ok(()), |upload| upload.check(is_reading)).map_err(Rejection::from)?)
     }
 
     /// Handles buffered packets. Returns whether it stopped because more input is needed.
@@ -219,8 +263,7 @@ impl<'a> Connection<'a> {
             let Some(mut frame) =
                 Frame::split(self.stream.input(), Some(peer.gateway.config.max_message_size))?
             else {
-                self.stream.charge_input(&peer.bytes).map_err(Rejection::from)?;
-                wants_input = true;
+                wants_input = self.on_incomplete()?;
                 continue;
             };
             if self.session.encoder.is_v3_1 {
@@ -229,9 +272,11 @@ impl<'a> Connection<'a> {
             let (packet, size) = (frame.decode(self.session.encoder.is_v5)?, frame.size);
             self.stream.consume(size);
             self.last_activity = Instant::now();
+            self.inbound.claim = self.upload.take().map(|upload| upload.finish());
             self.on_packet(packet, size)?;
+            self.inbound.claim = None;
         }
-        if self.inbound.is_full() {
+        if self.is_paused() {
             self.last_activity = Instant::now();
         }
         self.inbound.begin(&self.throttle);
@@ -395,7 +440,7 @@ impl<'a> Connection<'a> {
 
     /// Returns when the keep-alive timeout expires.
     fn keep_alive_end(&self) -> Option<Instant> {
-        (!self.session.keep_alive_timeout.is_zero() && !self.inbound.is_full())
+        (!self.session.keep_alive_timeout.is_zero() && !self.is_paused())
             .then(|| self.last_activity + self.session.keep_alive_timeout)
     }
 

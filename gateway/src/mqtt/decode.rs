@@ -46,6 +46,11 @@ impl Frame<'_> {
         Ok(bytes.get(2 + last..size).map(|body| Frame { first, body, size }))
     }
 
+    /// Returns the size of the first packet, once its fixed header has arrived.
+    pub fn announced_size(bytes: &[u8]) -> Option<usize> {
+        read_length(bytes.get(1..)?).map(|(length, last)| 2 + last + length)
+    }
+
     /// Returns whether a CONNECT requests MQTT 5.
     pub fn is_v5(&self) -> bool {
         self.body.starts_with(b"\0\x04MQTT\x05")

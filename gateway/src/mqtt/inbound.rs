@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use mqtt_proto::TopicFilter;
 use mqtt_proto::v5::{Subscribe, Unsubscribe};
 use protocol::mqtt::{Action, Message};
+use remoting::transfers::Claim;
 use tokio::time::Instant;
 
 use super::elsewhere;
@@ -49,7 +50,7 @@ pub enum Response {
 struct Waiting {
     request: Request,
     size: usize,
-    _permit: Option<Permit>,
+    _permit: Option<(Permit, Option<Claim>)>,
 }
 
 pub struct Inbound<'a> {
@@ -58,6 +59,8 @@ pub struct Inbound<'a> {
     /// Set when the connection has ended. A client that reconnects waits for the remaining rounds, so quotas no longer
     /// delay them.
     pub is_closing: bool,
+    /// The claim of the packet that is being handled, if it is large. [`Inbound::push`] takes it.
+    pub claim: Option<Claim>,
     waiting: VecDeque<Waiting>,
     waiting_bytes: usize,
     current: Option<BoxFuture<'a, Result<Response, Rejection>>>,
@@ -73,6 +76,7 @@ impl<'a> Inbound<'a> {
             session,
             subscriptions,
             is_closing,
+            claim: None,
             waiting,
             waiting_bytes,
             current,
@@ -85,7 +89,12 @@ impl<'a> Inbound<'a> {
     pub fn push(&mut self, request: Request, size: usize) -> Result<(), Rejection> {
         let size = size + OVERHEAD;
         let is_small = size == OVERHEAD;
-        let _permit = (!is_small).then(|| self.session.login.peer.bytes.try_acquire(size)).transpose()?;
+        let bytes = &self.session.login.peer.bytes;
+        let _permit = match self.claim.take() {
+            Some(claim) => Some((bytes.force_acquire(size), Some(claim))),
+            None if is_small => None,
+            None => Some((bytes.try_acquire(size)?, None)),
+        };
         self.waiting_bytes += size;
         self.waiting.push_back(Waiting { request, size, _permit });
         Ok(())

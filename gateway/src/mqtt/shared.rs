@@ -21,6 +21,7 @@ use protocol::names::retry_topic;
 use protocol::pop;
 use protocol::requests::{DecodeExt, Fields, NoFields, POP_FROM_FIRST, PopMessage, PopMessageReply};
 use remoting::Response;
+use remoting::transfers::MAX_SMALL_BYTES;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -202,6 +203,8 @@ impl Readers {
             PopMessageReply::decode(&response.fields()).map_err(ResponseError::internal)?,
             &response.body[..],
         );
+        // Many pops can wait at once, and get the same large message. Dropping it leaves it for a later pop.
+        let lacks_memory = records.len() > MAX_SMALL_BYTES && self.mqtt.is_full();
         while !records.is_empty() {
             let record = record_at(records, 0)?;
             let bytes;
@@ -227,6 +230,9 @@ impl Readers {
                 || record.store_timestamp < self.since_ms(broker)
             {
                 popped.acknowledge();
+                continue;
+            }
+            if lacks_memory {
                 continue;
             }
             let is_repeat = receipt.handle.source != pop::Source::Topic;

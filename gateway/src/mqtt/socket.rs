@@ -121,6 +121,16 @@ impl BufferedSocket {
         Ok(())
     }
 
+    /// Counts a partial packet that another limit has admitted.
+    pub fn count_input(&mut self, budget: &Arc<Budget>) {
+        self.input_permit = Some(budget.force_acquire(self.input.len()));
+    }
+
+    /// Makes room for a packet of `size` bytes and the read that completes it, so that the buffer need not double.
+    pub fn expect(&mut self, size: usize) {
+        self.input.reserve_exact((self.consumed + size + READ_SIZE).saturating_sub(self.input.len()));
+    }
+
     /// Appends bytes without copying them.
     pub fn append_shared(&mut self, bytes: Bytes) {
         self.frame_out(bytes.len());

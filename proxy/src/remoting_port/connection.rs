@@ -79,6 +79,7 @@ impl Connection {
 
     /// Queues a request of the client.
     pub fn send(&mut self, request: &FrameView<'_>, recipient: Recipient) {
+        self.link.cover(request);
         if !recipient.awaits_response() {
             self.has_oneway_sends |=
                 matches!(request.code(), RequestCode::SEND_MESSAGE | RequestCode::SEND_MESSAGE_V2);
@@ -142,7 +143,7 @@ impl Connection {
         Ok(())
     }
 
-    pub fn poll_ready(&self, cx: &mut Context<'_>) -> task::Poll<()> {
+    pub fn poll_ready(&mut self, cx: &mut Context<'_>) -> task::Poll<()> {
         self.link.poll_ready(cx)
     }
 

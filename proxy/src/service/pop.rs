@@ -1,6 +1,7 @@
 //! One pop of a receive. Converts the messages to deliver, and settles those that no client gets.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use frontend::throttle::Throttle;
 use futures::FutureExt;
@@ -10,7 +11,8 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::properties::{self, names};
 use protocol::requests::{DecodeExt, POP_AFTER_START, PopMessage, PopMessageReply};
 use remoting::Response;
-use tokio::time::Instant;
+use remoting::transfers::{Allowance, Claim};
+use tokio::time::{Instant, timeout_at};
 
 use super::group_start::NewGroup;
 use crate::budget::Permit;
@@ -30,6 +32,8 @@ use crate::watches::Subscription;
 
 /// Maximum total body size of one response, which only decompressed bodies can reach. Further messages are released.
 const MAX_DELIVERY_BYTES: usize = 16 << 20;
+/// How long a pop that already has its memory waits for the messages that it has released.
+const REPEAT_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Pop {
     pub topic_name: String,
@@ -55,6 +59,8 @@ pub struct Delivery {
     cluster: Arc<Cluster>,
     messages: Vec<Message>,
     in_flight: Vec<InFlightMessage>,
+    /// Covers a large response.
+    pub claim: Option<Claim>,
 }
 
 /// The action for a popped message that is not delivered.
@@ -79,6 +85,28 @@ pub enum Outcome {
 impl Pop {
     /// Pops from the master of a broker group, which waits for messages until `wait_until`.
     pub async fn attempt(&self, call: &Call, broker: &str, wait_until: Instant) -> Result<Outcome> {
+        let mut memory = call.connection.claimant.allowance();
+        let mut outcome = self.attempt_within(call, broker, wait_until, &mut memory).await?;
+
+        while let Some(claim) = memory.waiting() {
+            if timeout_at(self.poll_end, claim.granted()).await.is_err() {
+                return Ok(Outcome::Empty);
+            }
+            let wait_until = self.poll_end.min(Instant::now() + REPEAT_WAIT);
+            outcome = Box::pin(self.attempt_within(call, broker, wait_until, &mut memory)).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Pops once. Only the response tells how much memory it needs. If there is none, its messages are released, and
+    /// `memory` waits for it. Keeping the response instead would hold back those of all other clients.
+    async fn attempt_within(
+        &self,
+        call: &Call,
+        broker: &str,
+        wait_until: Instant,
+        memory: &mut Allowance,
+    ) -> Result<Outcome> {
         let mut response = self.request(call, broker, wait_until).await;
         if response.as_ref().is_ok_and(|response| response.code == ResponseCode::QUERY_NOT_FOUND) {
             response = match Box::pin(self.start_group(call, broker)).await {
@@ -100,7 +128,7 @@ impl Pop {
             | ResponseCode::QUERY_NOT_FOUND => return Ok(Outcome::Empty),
             _ => return Err(ResponseError::from_response(&response)),
         }
-        let (delivery, undelivered) = self.partition(call, broker, &response)?;
+        let (mut delivery, undelivered) = self.partition(call, broker, &response)?;
         if delivery.messages.is_empty() {
             Box::pin(settle(call.cluster().clone(), undelivered)).await;
             return Ok(Outcome::Skipped);
@@ -110,6 +138,10 @@ impl Pop {
             let permit = call.share(&call.proxy().receives).force_acquire(1);
             tokio::spawn(settle(call.cluster().clone(), undelivered).map(|()| drop(permit)));
         }
+        if !memory.reserve(delivery.messages.iter().map(|message| message.body.len()).sum()) {
+            return Ok(Outcome::Skipped);
+        }
+        delivery.claim = memory.take_granted();
         // The client may have stopped reading while this waited.
         call.bytes().try_acquire(0)?;
         // Otherwise a user's waiting receives could together exceed its share.
@@ -197,6 +229,7 @@ impl Pop {
             cluster: call.cluster().clone(),
             messages: Vec::with_capacity(self.max_messages as usize),
             in_flight: Vec::with_capacity(self.max_messages as usize),
+            claim: None,
         };
         let mut undelivered = Vec::new();
         let mut position = 0;

@@ -6,11 +6,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use protocol::pop::MAX_MESSAGES;
+use remoting::transfers::Claim;
 use tokio::time::{Instant, sleep_until};
 
 use super::poll;
 use super::pop::{Delivery, Pop};
-use crate::Config;
 use crate::call::{Call, MAX_REQUEST, with_deadline};
 use crate::error::{Code, ResponseError, Result, ok, require};
 use crate::grpc::{Body, Reader};
@@ -19,6 +19,7 @@ use crate::names::{self, Filter};
 use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
 use crate::v2::{Message, ReceiveMessageRequest, ReceiveMessageResponse};
+use crate::{Config, large_response};
 
 const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
 /// Part of a call's timeout that is reserved for the broker's response.
@@ -35,14 +36,18 @@ pub async fn receive(mut call: Call, reader: Reader, digest: DigestFormat) -> Bo
         Ok(pop) => wait(&call, pop).await,
         Err(error) => Err(error),
     };
-    let (status, messages) =
-        received.map_or_else(|error| (Some(error.into()), Vec::new()), |messages| (ok(), messages));
+    let (status, (messages, claim)) =
+        received.map_or_else(|error| (Some(error.into()), Default::default()), |received| (ok(), received));
     call.proxy().counters.record(call.rpc, &status, None);
     call.proxy().counters.messages_out.fetch_add(messages.len() as u64, Relaxed);
     let parts = status.map(Content::Status).into_iter().chain(messages.into_iter().map(Content::Message));
     let parts = parts.chain([Content::DeliveryTimestamp(timestamp(now_ms()))]);
     let responses: Vec<_> = parts.map(|part| ReceiveMessageResponse { content: Some(part) }).collect();
-    call.encode(&responses)
+    let body = call.encode(&responses);
+    match claim {
+        Some(claim) => large_response::watch(body, claim, call.connection.clone()),
+        None => body,
+    }
 }
 
 async fn prepare(call: &mut Call, reader: Reader, digest: DigestFormat) -> Result<Box<Pop>> {
@@ -110,8 +115,8 @@ fn decide_polling(requested_ms: Option<i64>, timeout: Duration, config: &Config)
     Ok(requested.clamp(min, config.max_polling).min(timeout.saturating_sub(MARGIN)))
 }
 
-/// Waits for messages.
-async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>> {
+/// Waits for messages. Large ones come with the claim for their response.
+async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<(Vec<Message>, Option<Claim>)> {
     let is_push = pop.is_push;
     let result_rx = poll::spawn(pop, call.clone());
     let stopped = async {
@@ -124,12 +129,13 @@ async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>> {
         () = sleep_until(call.deadline) => None,
         () = stopped => None,
     };
-    let (messages, in_flight) =
-        delivery.ok_or_else(|| ResponseError::new(Code::MessageNotFound, "no new message"))?.accept();
+    let mut delivery = delivery.ok_or_else(|| ResponseError::new(Code::MessageNotFound, "no new message"))?;
+    let claim = delivery.claim.take();
+    let (messages, in_flight) = delivery.accept();
     if is_push {
         call.proxy().renewals.track(call, in_flight);
     }
-    Ok(messages)
+    Ok((messages, claim))
 }
 
 #[cfg(test)]

@@ -159,7 +159,8 @@ fn a_user_leaves_memory_and_filters_of_a_gateway_to_others() {
     let mut strangers = [(); 48].map(|()| crate::mqtt::client::Client::open(fixture.mqtt.gateway.mqtt));
     let connect = [&b"\x10\x80\x80\x07"[..], &[0; 100_000]].concat();
     strangers.iter_mut().for_each(|stranger| stranger.write(&connect));
-    testkit::wait::until("the rejections", || fixture.mqtt.metric("refusals_total", "quota") >= 64.0);
+    // The guests wait for their turns, and are rejected one at a time as they stall.
+    testkit::wait::until("the rejections", || fixture.mqtt.metric("refusals_total", "quota") >= 40.0);
     let mut shop = fixture.device("shop", "").unwrap();
     assert_eq!(shop.subscribe("t/a", 1), 1);
     shop.publish(message("t", vec![0; 100_000]));

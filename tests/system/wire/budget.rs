@@ -1,6 +1,11 @@
 //! Tests that configured limits bound memory use under unfinished large frames, unread responses and too many
 //! connections.
 
+use std::io::Write;
+use std::net::TcpStream;
+use std::thread;
+use std::time::Duration;
+
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;
 use protocol::requests::Fields;
@@ -19,13 +24,15 @@ fn unfinished_large_frames_are_held_only_within_the_budget() {
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     // 64 times 8 MiB against a budget of 32.
     let half = frame(&(310, &[("b", "BrokenTopic")], vec![0; 12 << 20]), Serialization::Binary, 1);
-    let held: Vec<Connection> = (0..64)
-        .map(|_| {
-            let mut talk = Connection::connect(&cluster.broker(0)).expect("the broker takes connections");
-            talk.write(&half[..8 << 20]).ok();
-            talk
-        })
-        .collect();
+    let send_part = || {
+        let mut talk = TcpStream::connect(cluster.broker(0)).expect("the broker takes connections");
+        // The broker does not read a frame that has to wait for memory.
+        talk.set_write_timeout(Some(Duration::from_secs(1))).expect("a socket takes a timeout");
+        talk.write_all(&half[..8 << 20]).ok();
+        talk
+    };
+    let held =
+        thread::scope(|scope| [(); 64].map(|()| scope.spawn(send_part)).map(|sender| sender.join().unwrap()));
     broker.assert_grew_less_than(128 << 20);
     drop(held);
     healthy.finish();

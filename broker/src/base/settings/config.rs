@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::logs::LogFormat;
+use daemon::memory;
 use daemon::startup::cpus_up_to;
 use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
@@ -62,8 +63,8 @@ config_struct! {
         pub max_groups: usize = key::maxConsumerGroups,
         pub max_offsets: usize = key::maxConsumerOffsets,
         pub max_queues: usize = key::maxTotalQueues,
-        pub max_attribute_bytes: usize = key::maxAttributeBytes,
-        pub max_client_state_bytes: usize = key::maxClientStateBytes,
+        pub max_attribute_bytes: usize = key::maxAttributeBytes.within(memory::ATTRIBUTES, memory::available()),
+        pub max_client_state_bytes: usize = key::maxClientStateBytes.within(memory::CLIENT_STATE, memory::available()),
         pub max_relayed: usize = key::maxRelayed,
         pub max_pending_sends: usize = key::maxUnansweredSends,
         pub segment_bytes: u64 = key::mappedFileSizeCommitLog,
@@ -71,7 +72,7 @@ config_struct! {
         pub scrub_bytes_per_second: u64 = key::scrubBytesPerSecond,
         pub start_without_repair: bool = key::startWithoutRepair,
         pub page_cache_keep_bytes: u64 = key::pageCacheKeepBytes,
-        pub cache_bytes: u64 = key::tailCacheBytes,
+        pub cache_bytes: u64 = key::tailCacheBytes.within(memory::TAIL_CACHE, memory::available()),
         pub space_bytes: u64 = key::storeSpaceBytes,
         pub max_message_size: usize = key::maxMessageSize,
         pub delete_when: Vec<u8> = key::deleteWhen.parsed(HOURS, parse_hours, |hours| print_hours(hours)),
@@ -79,7 +80,7 @@ config_struct! {
         pub long_polling: bool = key::longPollingEnable,
         pub max_pull_messages: usize = key::maxTransferCountOnMessageInMemory,
         pub max_pull_bytes: usize = key::maxTransferBytesOnMessageInMemory,
-        pub archive_cache_bytes: usize = key::archiveCacheBytes,
+        pub archive_cache_bytes: usize = key::archiveCacheBytes.within(memory::ARCHIVE_CACHE, memory::available()),
         pub archive_fetches: usize = key::archiveFetches,
         pub max_suspended_pulls: usize = key::maxParkedPulls,
         pub pop: PopConfig = PopConfig::FIELDS,
@@ -160,7 +161,7 @@ config_struct! {
         pub idle: Duration = key::serverChannelMaxIdleTimeSeconds,
         pub frame: Duration = key::frameTimeoutMillis,
         pub write: Duration = key::writeTimeoutMillis,
-        pub buffered: u64 = key::maxBufferedBytes,
+        pub buffered: u64 = key::maxBufferedBytes.within(memory::BUFFERS, memory::available()),
         pub unanswered: u64 = key::maxUnansweredBytes,
     }
 }
@@ -268,6 +269,7 @@ impl Config {
             frame_timeout: self.limits.frame,
             write_timeout: self.limits.write,
             max_buffered_bytes: self.limits.buffered as usize,
+            max_split_bytes: memory::bytes(&memory::SPLIT_RESPONSES),
             max_unanswered_bytes: self.limits.unanswered as usize,
             // The sends of one read share a write, a flush and a replication round trip.
             read_buffer: 256 * 1024,

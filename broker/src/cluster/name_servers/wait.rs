@@ -1,5 +1,6 @@
 //! Delays a response until the name servers know the current topics.
 
+use remoting::transfers::Allowance;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ impl LongPoll for AwaitingRegistration {
         REGISTRATION_TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         let is_registered = self.registrations.covers(self.generation);
         is_registered.then(|| Ok(std::mem::replace(&mut self.response, HandlerResult::success())))
     }
@@ -49,7 +50,7 @@ impl LongPoll for AwaitingRegistration {
         self.registrations.remove_waiter(waker);
     }
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         Ok(self.response)
     }
 }

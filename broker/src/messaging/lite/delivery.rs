@@ -30,6 +30,13 @@ pub(super) struct Batch {
     records: Vec<Option<Vec<u8>>>,
 }
 
+impl Batch {
+    /// Returns the size of the records that were read.
+    pub fn bytes(&self) -> usize {
+        self.records.iter().flatten().map(Vec::len).sum()
+    }
+}
+
 /// Conditions that withhold messages from a pop and clear without another request.
 #[derive(Default)]
 pub(super) struct Blocked {

@@ -11,6 +11,7 @@ use protocol::codes::ResponseCode;
 use protocol::pop::{MAX_MESSAGES, ORDERLY};
 use protocol::requests::{NotificationReply, PeekMessage, PopLiteMessage, PopMessageReply};
 use remoting::Reply;
+use remoting::transfers::Allowance;
 use store::Queue;
 use tokio::task::JoinSet;
 
@@ -104,8 +105,8 @@ impl LongPoll for Pop {
         Some((&self.request.consumer_group, &self.request.topic))
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
-        let response = self.try_pop(false).transpose();
+    fn poll(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
+        let response = self.try_pop(false, memory).transpose();
         if response.is_some() || self.needs_disk {
             self.leave();
         }
@@ -116,9 +117,9 @@ impl LongPoll for Pop {
         self.needs_disk.then_some(DiskNeed { lane: Lane::Consumers, bytes: 0 })
     }
 
-    fn poll_blocking(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll_blocking(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         self.is_admitted = true;
-        self.try_pop(true).transpose()
+        self.try_pop(true, memory).transpose()
     }
 
     /// Only stores the wake handle. The next poll registers it with whatever blocks the pop.
@@ -145,9 +146,9 @@ impl LongPoll for Pop {
         self.leave();
     }
 
-    fn on_timeout(mut self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(mut self: Box<Self>, memory: &Allowance) -> Result<HandlerResult, ResponseError> {
         self.leave();
-        if let Some(response) = self.try_pop(false)? {
+        if let Some(response) = self.try_pop(false, memory)? {
             return Ok(response);
         }
         if self.needs_disk {
@@ -170,7 +171,7 @@ impl LongPoll for Pop {
 }
 
 impl Pop {
-    fn try_pop(&mut self, wait: bool) -> Result<Option<HandlerResult>, ResponseError> {
+    fn try_pop(&mut self, wait: bool, memory: &Allowance) -> Result<Option<HandlerResult>, ResponseError> {
         let context = &*self.context;
         self.needs_disk = false;
         let config = self.check(context)?;
@@ -212,6 +213,11 @@ impl Pop {
                     Err(error)
                 });
             }
+        }
+
+        // Only the records tell their size. Nothing is in flight yet, so they can be dropped and read again.
+        if !memory.reserve(batches.iter().map(delivery::Batch::bytes).sum()) {
+            return Ok(None);
         }
 
         let (body, attempts) = with_state(context, |state| {

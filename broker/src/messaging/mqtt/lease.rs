@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use protocol::binary::Binary;
 use protocol::mqtt::{Lease, LeaseResult};
+use remoting::transfers::Allowance;
 
 use super::{MqttContext, when_durable};
 use crate::base::error::ResponseError;
@@ -68,7 +69,7 @@ impl LongPoll for Poll {
         self.timeout
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         self.respond(true).transpose()
     }
 
@@ -82,7 +83,7 @@ impl LongPoll for Poll {
     /// Leaves the handle, which the gateway's next request replaces. Waking a finished request has no effect.
     fn unregister(&mut self, _: &WakeHandle) {}
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         self.respond(false).map(|response| response.expect("it may not wait"))
     }
 }

@@ -13,6 +13,7 @@ use protocol::binary::Binary;
 use protocol::bodies::topic_config::perm;
 use protocol::mqtt::names::PUBLISHED_TOPICS;
 use protocol::mqtt::{Read, ReadFrom, ReadResult};
+use remoting::transfers::Allowance;
 use store::{Entry, Queue, ReadError, Store};
 
 use super::MqttContext;
@@ -264,7 +265,7 @@ impl LongPoll for Poll {
         self.timeout
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         let result = self.try_read()?;
         let is_idle = |offset| matches!(&result, Ok(ReadResult::Records { from, records, .. }) if *from == offset && records.is_empty());
         // The queues can have changed since they were watched.
@@ -285,7 +286,7 @@ impl LongPoll for Poll {
     }
 
     /// Responds even without records, because that moves the gateway to the end of the log, where it needs no disk.
-    fn poll_blocking(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll_blocking(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         Some(self.read(true).map(|result| respond(&self.context, &result)))
     }
 
@@ -303,7 +304,7 @@ impl LongPoll for Poll {
         self.unwatch();
     }
 
-    fn on_timeout(mut self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(mut self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         self.unwatch();
         match self.try_read() {
             Some(result) => result.map(|result| respond(&self.context, &result)),

@@ -14,6 +14,7 @@ use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::route::QueueData;
 use protocol::bodies::topic_config::perm;
 use protocol::names::{MAX_RETRY_TOPIC, RETRY_PREFIX};
+use remoting::transfers::Allowance;
 use tokio::task::JoinSet;
 
 use super::PopContext;
@@ -57,7 +58,7 @@ impl LongPoll for Query {
         LOOKUP_TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         let queues = self.queues.get()?.as_ref().map(|groups| readable_queues(&self.request.topic, groups));
         let assigned = queues.and_then(|queues| assign(&self.context, &self.request, &queues));
         Some(Ok(assigned.map_or_else(unknown, |assigned| HandlerResult::body(&assigned))))
@@ -85,7 +86,7 @@ impl LongPoll for Query {
         self.lookup.abort_all();
     }
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         Ok(unknown())
     }
 }

@@ -37,7 +37,7 @@ pub struct Pass {
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
     pub(super) is_partial: bool,
-    /// Whether a queue has messages that are still being read from the archive.
+    /// Whether a queue has messages that are still being read from the archive, or wait for memory.
     pub(super) is_waiting: bool,
     /// Set if the pass has stopped without messages at a queue that is not in memory.
     pub(super) cold_stop: Option<ColdStop>,

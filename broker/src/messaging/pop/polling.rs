@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use protocol::codes::ResponseCode;
 use protocol::requests::{NotificationReply, PeekMessage, PollingInfoReply, PopMessage};
+use remoting::transfers::Allowance;
 use store::Queue;
 use tokio::sync::Semaphore;
 
@@ -102,7 +103,7 @@ struct Poll {
     is_rejected: bool,
     /// [`Pass::is_waiting`] at the last poll.
     is_waiting: bool,
-    /// Whether the client's poll time is over, and the request waits only for the archive.
+    /// Whether the client's poll time is over, and the request waits only for the archive or for memory.
     is_extended: bool,
     /// [`Pass::cold_stop`] at the last poll.
     cold_stop: Option<ColdStop>,
@@ -126,16 +127,23 @@ impl Poll {
         !self.is_satisfied(pass) && (pass.is_waiting || pass.cold_stop.is_some() || !self.is_extended)
     }
 
-    /// Returns whether the request should wait for the archive beyond the client's poll time.
+    /// Returns whether the request should wait for the archive or for memory beyond the client's poll time.
     fn may_extend(&self) -> bool {
         self.is_waiting && !self.is_rejected && self.timeout < cold::MIN_WAIT
     }
 
     /// Makes one pass, which blocks if it has a `cold_stop`.
-    fn try_pass(&mut self, cold_stop: Option<&ColdStop>) -> Option<Result<HandlerResult, ResponseError>> {
+    fn try_pass(
+        &mut self,
+        cold_stop: Option<&ColdStop>,
+        memory: &Allowance,
+    ) -> Option<Result<HandlerResult, ResponseError>> {
+        // A notification returns no messages, so it need not wait for memory.
+        let memory = if self.request.is_pop { memory } else { &Allowance::default() };
+
         // An empty response makes the client retry immediately, and that request reaches the next master.
         let pass = match is_serving(&self.context)
-            .then(|| self.request.pass_from(&self.context, now_ms(), cold_stop))
+            .then(|| self.request.pass_from(&self.context, now_ms(), cold_stop, memory))
         {
             Some(Ok(pass)) if self.continues_after(&pass) => pass,
             last => {
@@ -207,8 +215,8 @@ impl LongPoll for Poll {
         Some((&self.request.group, &self.request.topic))
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
-        self.try_pass(None)
+    fn poll(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
+        self.try_pass(None, memory)
     }
 
     fn disk_need(&self) -> Option<DiskNeed> {
@@ -220,9 +228,9 @@ impl LongPoll for Poll {
         self.cold_stop.as_ref().filter(|_| self.request.is_pop).map(|stop| stop.readers.clone())
     }
 
-    fn poll_blocking(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll_blocking(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         let cold_stop = self.cold_stop.take();
-        let response = self.try_pass(cold_stop.as_ref());
+        let response = self.try_pass(cold_stop.as_ref(), memory);
         if response.is_some() || self.cold_stop.is_some() {
             return response;
         }
@@ -259,10 +267,10 @@ impl LongPoll for Poll {
         self.leave();
     }
 
-    fn on_timeout(mut self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(mut self: Box<Self>, memory: &Allowance) -> Result<HandlerResult, ResponseError> {
         // The last pass may already have been made in the disk pool.
         let has_passed = self.is_timed_out && self.cold_stop.is_none();
-        if !has_passed && let Some(response) = self.poll() {
+        if !has_passed && let Some(response) = self.poll(memory) {
             return response;
         }
 

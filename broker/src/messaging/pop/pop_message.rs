@@ -9,6 +9,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
 use protocol::pop::{MAX_MESSAGES, Source};
 use protocol::requests::{POP_AFTER_START, POP_FROM_FIRST, PeekMessage, PopMessage};
+use remoting::transfers::Allowance;
 use tokio::sync::Semaphore;
 
 use super::choose::decide_order;
@@ -44,7 +45,8 @@ pub fn peek(
     let request = PopRequest::from_peek(context, r)?;
     let mut pass = request.pass(context, now_ms)?;
     if may_block && pass.cold_stop.is_some() {
-        pass = blocking(|| request.pass_from(context, now_ms, pass.cold_stop.as_ref()))?;
+        pass =
+            blocking(|| request.pass_from(context, now_ms, pass.cold_stop.as_ref(), &Allowance::default()))?;
     }
 
     if pass.cold_stop.is_some() {
@@ -123,7 +125,7 @@ impl PopRequest {
     /// Visits the queues once, without waiting for records. Repeats all checks, because the configuration may have changed
     /// while the request was suspended.
     pub fn pass(&self, context: &PopContext, now_ms: i64) -> Result<Pass, ResponseError> {
-        self.pass_from(context, now_ms, None)
+        self.pass_from(context, now_ms, None, &Allowance::default())
     }
 
     /// Like [`PopRequest::pass`]. Given the [`Pass::cold_stop`] of an earlier pass, it visits the queues in the same order,
@@ -133,6 +135,7 @@ impl PopRequest {
         context: &PopContext,
         now_ms: i64,
         cold_stop: Option<&ColdStop>,
+        memory: &Allowance,
     ) -> Result<Pass, ResponseError> {
         let pop_state = context.pop.state(context)?;
         let topic = self.check_topic(context)?;
@@ -149,7 +152,7 @@ impl PopRequest {
         let turn = cold_stop.map_or_else(|| own.lock().turn, |stop| stop.turn);
 
         let pass = Pass { response: PopResponse::new(&params), ..Pass::default() };
-        let mut visitor = Visitor { request: self, context, pop_state: &pop_state, params, pass };
+        let mut visitor = Visitor { request: self, context, pop_state: &pop_state, params, memory, pass };
         let queues = self.queue_refs(&visitor, &own, &topic, &group, turn)?;
         let readers = visit_all(&mut visitor, queues, cold_stop)?;
 

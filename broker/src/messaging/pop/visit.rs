@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use protocol::properties::{self, names};
+use remoting::transfers::Allowance;
 use tokio::sync::Semaphore;
 
 use super::pass::{Pass, PopRequest};
@@ -29,6 +30,7 @@ pub(super) struct Visitor<'a> {
     pub context: &'a PopContext,
     pub pop_state: &'a PopState,
     pub params: PopParams<'a>,
+    pub memory: &'a Allowance,
     pub pass: Pass,
 }
 
@@ -68,7 +70,7 @@ impl Visitor<'_> {
     /// Adds the messages of a queue, if that needs no wait for the disk.
     pub fn visit(&mut self, slot: &mut Slot) -> Result<Visit, ResponseError> {
         let queue = slot.queue.clone();
-        let reader = QueueReader::new(self.context, &queue);
+        let reader = QueueReader::new(self.context, &queue).within(self.memory);
         let begin = self.pass.response.body.len();
 
         loop {
@@ -82,7 +84,7 @@ impl Visitor<'_> {
             match read {
                 Read::Records(records) => self.take(slot, &plan, &records, begin)?,
                 Read::End => {}
-                Read::Pending(Medium::Archive) => self.pass.is_waiting = true,
+                Read::NoMemory | Read::Pending(Medium::Archive) => self.pass.is_waiting = true,
                 Read::Pending(Medium::Disk) => {
                     if self.request.is_pop && self.params.orderly {
                         slot.disk_attempt_id = self.params.attempt_id.map(str::to_owned);
@@ -124,7 +126,7 @@ impl Visitor<'_> {
         };
 
         let queue = slot.queue.clone();
-        let reader = QueueReader::new(self.context, &queue).waiting(true);
+        let reader = QueueReader::new(self.context, &queue).waiting(true).within(self.memory);
         let plan = self.plan(slot, &reader);
         let disk_read = Arc::new(());
         if self.request.is_pop {
@@ -137,6 +139,11 @@ impl Visitor<'_> {
         let read = self.read(&reader, &plan);
         self.params.now_ms += started_at.elapsed().as_millis() as i64;
         self.pass.response.fields.pop_time = self.params.now_ms;
+
+        if matches!(read, Ok(Read::NoMemory)) {
+            self.pass.is_waiting = true;
+            return Ok(Visit::Done);
+        }
 
         // A reset replaces the slot.
         let mut state = subscription.reconciled(self.context);

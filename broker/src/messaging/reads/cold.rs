@@ -26,7 +26,7 @@ pub use crate::log::archive::fetches::Miss;
 use crate::log::archive::fetches::{Search, Sources, ask};
 use crate::log::replica::Replica;
 
-/// How long a pull or POP request waits for the archive if the client did not ask for long polling.
+/// How long a pull or POP request waits for the archive or for memory if the client did not ask for long polling.
 pub const MIN_WAIT: Duration = Duration::from_secs(2);
 
 /// How much one read may return.

@@ -10,6 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use protocol::message::{self, Decoded, Record};
+use remoting::transfers::Allowance;
 use store::{Entry, Queue, ReadError, RoleGeneration};
 
 use super::selector::Selector;
@@ -29,6 +30,7 @@ pub struct QueueReader<'a> {
     queue: &'a Arc<Queue>,
     generation: RoleGeneration,
     wait: bool,
+    memory: Option<&'a Allowance>,
 }
 
 /// Which messages to read.
@@ -59,6 +61,8 @@ pub enum Read {
     Moved(u64),
     /// For the disk, repeat the read with a reader that waits. The archive wakes the queue's waiters when it has responded.
     Pending(Medium),
+    /// The records are too large to read without memory for them. The allowance now waits for that.
+    NoMemory,
 }
 
 /// Describes the records that were read.
@@ -82,12 +86,17 @@ impl<'a> QueueReader<'a> {
     pub fn new(catalog: &'a Catalog, queue: &'a Arc<Queue>) -> QueueReader<'a> {
         let generation = catalog.store.role_generation();
         let (min, max) = queue.bounds();
-        QueueReader { min, max, catalog, queue, generation, wait: false }
+        QueueReader { min, max, catalog, queue, generation, wait: false, memory: None }
     }
 
     /// Sets whether the reader waits for the disk and for repairs. It never waits for the archive.
     pub fn waiting(self, wait: bool) -> QueueReader<'a> {
         QueueReader { wait, ..self }
+    }
+
+    /// Makes the reader reserve the memory of a response before it reads its records.
+    pub fn within(self, memory: &'a Allowance) -> QueueReader<'a> {
+        QueueReader { memory: Some(memory), ..self }
     }
 
     /// Appends the records that a query selects to `out`, up to the first damaged one.
@@ -157,11 +166,18 @@ impl<'a> QueueReader<'a> {
             Ok(records) if self.wait && self.is_outdated(&records) => Ok(repeat),
             Ok(records) => return Ok(Read::Records(records)),
             Err(Failure::NotInMemory) => Ok(Read::Pending(Medium::Disk)),
+            Err(Failure::NoMemory) => Ok(Read::NoMemory),
             Err(Failure::LogChanged) => Ok(repeat),
             Err(Failure::Other(why)) => Err(ResponseError::failed(why)),
         };
         out.truncate(begin);
         result
+    }
+
+    /// Returns whether a response may grow to `bytes`.
+    #[inline]
+    fn reserve(&self, bytes: usize) -> bool {
+        self.memory.is_none_or(|memory| memory.reserve(bytes))
     }
 
     /// Returns whether the log may have lost these records, or the broker its role, during a wait for the disk.
@@ -221,6 +237,9 @@ impl<'a> QueueReader<'a> {
         };
 
         let (records, chosen) = select::archived(&block, query);
+        if !self.reserve(query.room.used_bytes + chosen.iter().map(|record| record.len()).sum::<usize>()) {
+            return Ok(Read::NoMemory);
+        }
         if records.count > 0 {
             header(&records, out);
             chosen.into_iter().for_each(|record| out.extend_from_slice(record));
@@ -243,9 +262,12 @@ impl<'a> QueueReader<'a> {
                 _ if count > 0 => break,
                 other => return self.without_archived(other),
             };
-            match cold::decode_all(&block.bytes).next() {
-                Some((_, record)) if room.take(record.len() as u32) => out.extend_from_slice(record),
-                _ => break,
+            let first = cold::decode_all(&block.bytes).next();
+            let Some((_, record)) = first.filter(|(_, record)| room.take(record.len() as u32)) else { break };
+            match (self.reserve(room.used_bytes), count) {
+                (true, _) => out.extend_from_slice(record),
+                (false, 0) => return Ok(Read::NoMemory),
+                (false, _) => break,
             }
             count += 1;
         }
@@ -318,6 +340,7 @@ type Header<'a> = &'a mut dyn FnMut(&Records, &mut Vec<u8>);
 /// Why the local log has returned nothing.
 enum Failure {
     NotInMemory,
+    NoMemory,
     /// Retention or a truncation has removed a selected record.
     LogChanged,
     Other(String),

@@ -22,6 +22,7 @@ use protocol::frame::{FrameView, OwnedFrame};
 use protocol::polls::{MAX_HIDDEN_OUTAGE, Poll};
 use protocol::requests::{DecodeExt, ForwardedFor};
 use remoting::Peer;
+use remoting::transfers::{Claim, MAX_SMALL_BYTES};
 use tokio::sync::watch;
 
 use crate::base::caller::Caller;
@@ -60,6 +61,8 @@ struct QueuedRequest {
     frame: OwnedFrame,
     need: MasterNeed,
     received_at: Instant,
+    /// Covers a large frame.
+    claim: Option<Claim>,
 }
 
 /// Next action for the session.
@@ -76,6 +79,7 @@ impl Forwarder {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
             on_request: Some(replies::master_request_handler(broker.clone(), peer)),
+            claimant: Some(peer.mailbox.claimant().clone()),
             ..broker.client_options()
         };
         Some(Box::new(Forwarder {
@@ -108,9 +112,10 @@ impl Forwarder {
         let Some(need) = need(&self.broker, frame) else { return false };
 
         replies::record_requester(&self.broker, peer, frame);
+        let claim = (frame.body.len() > MAX_SMALL_BYTES).then(|| peer.mailbox.take_frame_claim()).flatten();
         let frame = OwnedFrame::of(frame);
         self.queued_bytes += frame.size();
-        self.queued.push_back(QueuedRequest { frame, need, received_at: Instant::now() });
+        self.queued.push_back(QueuedRequest { frame, need, received_at: Instant::now(), claim });
         true
     }
 
@@ -123,7 +128,7 @@ impl Forwarder {
 
     /// Forwards queued requests where possible and returns the session's next action.
     pub fn release(&mut self, peer: &Peer) -> Option<ForwardAction> {
-        if let Some(action) = self.upstream.next_response() {
+        if let Some(action) = self.upstream.next_response(&peer.mailbox) {
             return Some(action);
         }
 
@@ -138,10 +143,16 @@ impl Forwarder {
                 && let Some(master) =
                     self.upstream.connection(*epoch, address, peer.addr, auth::source(&self.broker, peer))
             {
-                let QueuedRequest { frame, received_at, .. } = self.pop()?;
+                let QueuedRequest { frame, received_at, claim, .. } = self.pop()?;
                 self.polls_failing_since = None;
                 self.failover.forwarded.fetch_add(1, Relaxed);
-                self.upstream.forward(&master, &frame, received_at, self.broker.live.load().slave_timeout);
+                self.upstream.forward(
+                    &master,
+                    &frame,
+                    claim,
+                    received_at,
+                    self.broker.live.load().slave_timeout,
+                );
                 continue;
             }
 
@@ -221,7 +232,7 @@ impl Forwarder {
 
     /// Returns `None` if the request gets its response later.
     fn time_out_oldest(&mut self, route: Route) -> Option<ForwardAction> {
-        let QueuedRequest { frame, need, received_at } = self.pop()?;
+        let QueuedRequest { frame, need, received_at, .. } = self.pop()?;
         if let Some(poll) = Poll::of(&frame.view())
             && (need == MasterNeed::Required || pull_message::is_master_only(&self.broker))
             && self.polls_failing_since.get_or_insert_with(Instant::now).elapsed() < MAX_HIDDEN_OUTAGE

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use access::{MAX_THROTTLE_DELAY, Meter, Rate};
@@ -16,6 +17,7 @@ use daemon::metrics::Sample;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame;
 use remoting::connection::DRAIN_TIMEOUT;
+use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use remoting::{Peer, Reply};
 use store::{Entry, Stored};
 use tokio::sync::futures::Notified;
@@ -32,6 +34,7 @@ use crate::log::disk_pool::{DiskNeed, DiskQueue, Lane};
 use crate::log::writes::acks::AckCondition;
 use crate::log::writes::pending_acks::PendingAcks;
 use crate::log::writes::progress;
+use crate::messaging::reads::cold;
 use crate::messaging::reads::pull::Pull;
 use crate::messaging::reads::recreated::RecreationDetector;
 use crate::messaging::reads::redirects::Redirects;
@@ -39,7 +42,7 @@ use crate::messaging::response::{HandlerResult, Replicas, SuspendedRequest, appl
 use crate::server::broker::Broker;
 use crate::server::connection::consumer_acks::{ConsumerAcks, SavedBatch};
 use crate::server::connection::throttle;
-use crate::server::handlers::pull_message::{self, Allowed, Outcome};
+use crate::server::handlers::pull_message::{self, Allowed, Buffers, Outcome};
 use crate::server::handlers::send_message::{PendingSend, SendReply};
 
 /// Maximum suspended requests per connection. A client has one pull per queue.
@@ -48,7 +51,7 @@ const MAX_SUSPENDED: usize = 16_384;
 /// no response.
 const SHUTDOWN_ACK_TIMEOUT: Duration = DRAIN_TIMEOUT.saturating_sub(Duration::from_millis(500));
 /// Size at which the output buffer is written before more responses are released.
-const MAX_OUTPUT_BYTES: usize = 1 << 20;
+const MAX_OUTPUT_BYTES: usize = MAX_SMALL_BYTES;
 /// Largest capacity, in sends, of a buffer that is reused for the next batch.
 const MAX_REUSED_CAPACITY: usize = 1024;
 /// Approximate memory for tracking the pulls of one group from one queue.
@@ -122,6 +125,8 @@ struct Waiter {
     meter: Option<Arc<Meter>>,
     /// When to try again, if the user was over its quota at the last attempt.
     throttled_until: Option<Instant>,
+    /// For a large response. The request stays suspended until that is granted.
+    memory: Allowance,
 }
 
 /// The state of a suspended request after an attempt to complete it.
@@ -275,6 +280,7 @@ impl PendingResponses {
                     reservations: Default::default(),
                     meter,
                     throttled_until: None,
+                    memory: self.peer.mailbox.claimant().allowance(),
                 };
 
                 match disk_need {
@@ -476,6 +482,13 @@ impl PendingResponses {
                 self.wait_for_disk(waiter, need, true);
             }
             Polled::Waiting => {
+                if let Some(claim) = waiter.memory.waiting() {
+                    let handle = WakeHandle::new(self.peer.id, id, self.peer.mailbox.clone());
+                    let waker = Waker::from(Arc::new(handle));
+                    if claim.poll(&waker).is_ready() {
+                        waker.wake();
+                    }
+                }
                 self.deadlines.insert((waiter.due(), id));
                 self.suspended.insert(id, waiter);
             }
@@ -485,22 +498,39 @@ impl PendingResponses {
     /// Tries to complete a suspended request.
     fn poll(&mut self, waiter: &mut Waiter, out: &mut Vec<u8>) -> Polled {
         if waiter.check_throttled() {
+            waiter.memory.clear();
+            return Polled::Waiting;
+        }
+        if waiter.memory.waiting().is_some_and(|claim| !claim.is_granted()) {
             return Polled::Waiting;
         }
 
         let allowed = self.allowed(waiter, true);
-        match &mut waiter.inner {
+        let polled = match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
-                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, out);
+                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, &waiter.memory, out);
                 self.on_pull_outcome(waiter, outcome, bytes)
             }
-            SuspendedRequest::Other(other) => match other.poll() {
+            SuspendedRequest::Other(other) => match other.poll(&waiter.memory) {
                 Some(result) => {
                     self.respond_metered(waiter.caller, waiter.received_at, waiter.meter.take(), result, out);
                     Polled::Done
                 }
                 None => other.disk_need().map_or(Polled::Waiting, Polled::NeedsDisk),
             },
+        };
+
+        if !matches!(polled, Polled::NeedsDisk(_)) {
+            self.cover(&mut waiter.memory);
+        }
+        polled
+    }
+
+    /// Hands the memory that a request was granted to the connection, which releases it after its next write.
+    #[inline]
+    fn cover(&self, memory: &mut Allowance) {
+        if let Some(claim) = memory.take_granted() {
+            self.peer.mailbox.cover(claim);
         }
     }
 
@@ -515,13 +545,16 @@ impl PendingResponses {
         let allowed = self.allowed(&waiter, false);
         match waiter.inner {
             SuspendedRequest::Pull(ref pull) => {
-                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, out);
-                if let Polled::NeedsDisk(need) = self.on_pull_outcome(&mut waiter, outcome, bytes) {
-                    self.wait_for_disk(waiter, need, false);
+                let (outcome, bytes) = self.try_pull(&waiter.caller, pull, allowed, &waiter.memory, out);
+                match self.on_pull_outcome(&mut waiter, outcome, bytes) {
+                    Polled::Done => self.cover(&mut waiter.memory),
+                    Polled::Waiting => self.suspend_or_time_out(waiter, Instant::now(), out),
+                    Polled::NeedsDisk(need) => self.wait_for_disk(waiter, need, false),
                 }
             }
             SuspendedRequest::Other(other) => {
-                let result = other.on_timeout();
+                let result = other.on_timeout(&waiter.memory);
+                self.cover(&mut waiter.memory);
                 self.respond_metered(waiter.caller, waiter.received_at, waiter.meter, result, out);
             }
         }
@@ -550,10 +583,12 @@ impl PendingResponses {
         caller: &Caller,
         pull: &Pull,
         allowed: Allowed,
+        memory: &Allowance,
         out: &mut Vec<u8>,
     ) -> (Outcome, usize) {
         let before = out.len();
-        let outcome = pull_message::respond(&self.broker, caller, pull, allowed, &mut self.entries, out);
+        let buffers = Buffers { memory, entries: &mut self.entries, out };
+        let outcome = pull_message::respond(&self.broker, caller, pull, allowed, buffers);
         (outcome, out.len() - before)
     }
 
@@ -564,6 +599,11 @@ impl PendingResponses {
         let code = match outcome {
             Outcome::Suspended(offset) => {
                 pull.offset = offset as i64;
+                return Polled::Waiting;
+            }
+            Outcome::NeedsTime => {
+                pull.suspend = cold::MIN_WAIT;
+                waiter.deadline = waiter.received_at + cold::MIN_WAIT;
                 return Polled::Waiting;
             }
             Outcome::NeedsDisk => {
@@ -627,7 +667,12 @@ impl PendingResponses {
 
     /// Polls the suspended request that was woken.
     pub fn on_woken(&mut self, id: u64, out: &mut Vec<u8>) {
-        let Some(waiter) = self.take_suspended(id) else { return };
+        let Some(mut waiter) = self.take_suspended(id) else { return };
+        // A queue removes the handles that it wakes, but a grant of memory does not.
+        if waiter.memory.waiting().is_some() && matches!(waiter.inner, SuspendedRequest::Pull(_)) {
+            self.unregister(&mut waiter, id);
+        }
+
         match waiter.check_access(&self.broker) {
             Ok(()) => Tenant::scope(waiter.tenant.clone(), || self.suspend(waiter, out)),
             Err(denied) => self.revoke(waiter, id, &denied, out),
@@ -829,7 +874,7 @@ mod tests {
             self.timeout
         }
 
-        fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+        fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
             let value = self.slot.lock().value.take()?;
             Some(Ok(HandlerResult::bytes(value.as_bytes().to_vec())))
         }
@@ -843,7 +888,7 @@ mod tests {
             self.slot.lock().waker = None;
         }
 
-        fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+        fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
             Err(ResponseError::failed("nothing came"))
         }
     }

@@ -10,6 +10,7 @@ use access::{AuthCache, Meter, Mode};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::polls::is_consumer_poll;
+use remoting::transfers::MAX_SMALL_BYTES;
 use remoting::{Peer, PeerClass, Service, Session};
 use store::{Batch, Stored};
 
@@ -189,7 +190,7 @@ impl BrokerSession {
     /// Serves the requests that the forwarder returns and relays the master's responses. Returns true if `out` must be
     /// written first.
     fn release_forwarded(&mut self, out: &mut Vec<u8>) -> bool {
-        while out.len() < MAX_BATCH_BYTES
+        while out.len() < MAX_SMALL_BYTES
             && let Some(action) = self.forwarder.as_mut().and_then(|forwarder| forwarder.release(&self.peer))
         {
             match action {
@@ -201,7 +202,7 @@ impl BrokerSession {
         }
 
         self.on_read_end(out);
-        out.len() >= MAX_BATCH_BYTES
+        out.len() >= MAX_SMALL_BYTES
     }
 
     fn on_send(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {

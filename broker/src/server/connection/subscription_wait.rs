@@ -14,6 +14,7 @@ use protocol::frame::{self, CommandHead, OwnedFrame};
 use protocol::header::Serialization;
 use protocol::json::{self, JsonBody};
 use protocol::requests::{DecodeExt, GetConsumerRunningInfo, PULL_SUSPEND, PullMessage};
+use remoting::transfers::Allowance;
 use remoting::{Mailbox, Peer};
 
 use crate::base::budget::{Budget, Reservation};
@@ -166,7 +167,7 @@ impl LongPoll for Waiting {
         TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Response> {
+    fn poll(&mut self, _: &Allowance) -> Option<Response> {
         (!self.inquiry.is_open()).then(|| self.resume(self.inquiries_left))
     }
 
@@ -179,7 +180,7 @@ impl LongPoll for Waiting {
         self.inquiry.unregister(waker);
     }
 
-    fn on_timeout(self: Box<Self>) -> Response {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Response {
         self.resume(0)
     }
 }

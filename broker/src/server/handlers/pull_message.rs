@@ -12,7 +12,8 @@ use protocol::bodies::topic_config::perm;
 use protocol::codes::ResponseCode;
 use protocol::frame;
 use protocol::requests::{PULL_COMMIT_OFFSET, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage};
-use store::Queue;
+use remoting::transfers::Allowance;
+use store::{Entry, Queue};
 
 pub use self::attempt::respond;
 use crate::base::error::ResponseError;
@@ -42,6 +43,8 @@ pub enum Outcome {
     Suspended(u64),
     /// The messages are not in memory. The attempt must be repeated where it may block.
     NeedsDisk,
+    /// The response has to wait for memory, and the pull must get [`cold::MIN_WAIT`] for that.
+    NeedsTime,
 }
 
 /// What an attempt to serve a pull may do instead of responding at once.
@@ -53,6 +56,13 @@ pub struct Allowed {
     pub redirect: bool,
     /// Block on disk I/O.
     pub block: bool,
+}
+
+/// The memory with which an attempt builds its response.
+pub struct Buffers<'a> {
+    pub memory: &'a Allowance,
+    pub entries: &'a mut Vec<Entry>,
+    pub out: &'a mut Vec<u8>,
 }
 
 /// Checks a pull and stores the offset it commits.

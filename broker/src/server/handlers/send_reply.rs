@@ -11,6 +11,7 @@ use protocol::header::Serialization;
 use protocol::properties::{self, names};
 use protocol::requests::{PushReply, SendMessage};
 use remoting::Peer;
+use remoting::transfers::Allowance;
 
 use super::auto_create;
 use super::send_message::LastTopic;
@@ -119,8 +120,8 @@ impl LongPoll for PushedReply {
         self.relayed.timeout()
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
-        match self.relayed.poll()? {
+    fn poll(&mut self, memory: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
+        match self.relayed.poll(memory)? {
             Ok(_) => self.stored.take().map(Ok),
             Err(error) => Some(Err(push_error(error))),
         }
@@ -134,7 +135,7 @@ impl LongPoll for PushedReply {
         self.relayed.unregister(waker);
     }
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         Err(push_error(self.relayed.timed_out()))
     }
 }

@@ -1,10 +1,11 @@
 //! Connections to one broker or name server, and classification of request failures.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use daemon::memory;
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::ExtWriter;
@@ -12,6 +13,7 @@ use protocol::header::Serialization;
 use protocol::requests::{EncodeExt, Fields};
 use protocol::signature::CHARGED_TO;
 use remoting::pauses::Wait;
+use remoting::transfers::Transfers;
 use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -28,6 +30,10 @@ const RECONNECT_AFTER: Duration = Duration::from_millis(50);
 const RESPONSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Bounds on how long other broker groups are preferred after a failure: ten times the failed call's duration.
 const AVOID_TIME: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+
+/// The memory for the large responses to the long polls of this process. Without it, all brokers could respond at once.
+static POLL_RESPONSES: LazyLock<Arc<Transfers>> =
+    LazyLock::new(|| Transfers::new(memory::bytes(&memory::BROKER_RESPONSES), Arc::default()));
 
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
@@ -118,6 +124,7 @@ pub struct Server {
 struct LazyConnection {
     /// Java reads codes above 32,767 only in JSON headers.
     serialization: Serialization,
+    is_for_polls: bool,
     open: Mutex<Option<Client>>,
     /// The queue of calls that wait for the connection. Each has a reference to it.
     held: Arc<tokio::sync::Mutex<()>>,
@@ -127,6 +134,10 @@ struct LazyConnection {
 impl LazyConnection {
     fn binary() -> Arc<LazyConnection> {
         Arc::new(LazyConnection { serialization: Serialization::Binary, ..LazyConnection::default() })
+    }
+
+    fn for_polls() -> Arc<LazyConnection> {
+        Arc::new(LazyConnection { is_for_polls: true, ..LazyConnection::default() })
     }
 
     fn has_held_calls(&self) -> bool {
@@ -355,7 +366,7 @@ impl Server {
                     .iter()
                     .find(|connection| Arc::strong_count(connection) <= POPS_PER_CONNECTION)
                     .cloned();
-                free.unwrap_or_else(|| connections.push_mut(Arc::default()).clone())
+                free.unwrap_or_else(|| connections.push_mut(LazyConnection::for_polls()).clone())
             }
             _ => self.others.clone(),
         }
@@ -369,7 +380,10 @@ impl Server {
         if let Some((_, failure)) = failed.as_ref().filter(|(at, _)| at.elapsed() < RECONNECT_AFTER) {
             return Err(failure.clone());
         }
-        let connected = self.connect(connection.serialization).await;
+        let claimant = connection.is_for_polls.then(|| POLL_RESPONSES.claimant(Caller::Member));
+        let options =
+            ClientOptions { serialization: connection.serialization, claimant, ..self.options.clone() };
+        let connected = Client::connect(&self.addr, options).await.map_err(Failure::from);
         *connection.open.lock() = connected.as_ref().ok().cloned();
         connected.inspect_err(|failure| *failed = Some((Instant::now(), failure.clone())))
     }

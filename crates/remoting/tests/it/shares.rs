@@ -52,25 +52,41 @@ async fn connections_without_a_user_are_closed_first_and_those_of_the_inner_user
 }
 
 #[tokio::test]
-async fn incomplete_frames_do_not_block_the_first_request_of_another_client() {
+async fn an_incomplete_frame_that_stalls_yields_to_the_first_request_of_another_client() {
     for user in ["", "a"] {
-        let frame = request(ECHO, 1, &vec![0; MIB - 100]);
+        let frame = request(ECHO, 1, &vec![0; 2 * MIB - 100]);
         let server = Server::start(Limits { max_buffered_bytes: 4 * MIB, ..Limits::default() }).await;
-        let mut stalled = Vec::new();
-        for count in 1..=4 {
-            let mut wire = open(&server, 1, user).await.unwrap();
-            wire.write(&frame[..frame.len() - 1]).await;
-            until("it is held", || server.stats.buffered_bytes.load(SeqCst) == count * frame.len()).await;
-            stalled.push(wire);
-        }
+        let mut stalled = open(&server, 1, user).await.unwrap();
+        stalled.write(&frame[..frame.len() - 1]).await;
+        until("it is held", || server.stats.buffered_bytes.load(SeqCst) == frame.len()).await;
+
         let mut other = server.connect().await;
+        other.echo(1).await;
         other.write(&request(ECHO, 2, &vec![0; 300_000])).await;
         assert_eq!(other.read_response().await.map(|(opaque, _)| opaque), Some(2));
-        assert_eq!(stalled[0].read_response().await, None);
+        assert_eq!(stalled.read_response().await, None);
         assert_eq!(server.stats.evicted.load(SeqCst), 1);
-        drop(stalled);
         until("the budget is released", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_frames_that_exceed_the_budget_together_take_turns() {
+    let server = Server::start(Limits { max_buffered_bytes: 4 * MIB, ..Limits::default() }).await;
+    let mut clients = tokio::task::JoinSet::new();
+    for opaque in 0..20 {
+        let mut wire = server.connect().await;
+        clients.spawn(async move {
+            for part in request(ECHO, opaque, &vec![0; MIB]).chunks(MIB / 4) {
+                wire.write(part).await;
+                tokio::task::yield_now().await;
+            }
+            wire.read_response().await.map(|(_, body)| body.len())
+        });
+    }
+
+    assert_eq!(clients.join_all().await, [Some(MIB); 20]);
+    assert_eq!(server.stats.evicted.load(SeqCst), 0);
 }
 
 #[tokio::test]

@@ -63,8 +63,9 @@ table! {
     /// File descriptors that are reserved for the store, capped at half of the process's limit. Client connections get
     /// the rest.
     openFilesReserve: Number(16..=1_000_000) = 256, Restart;
-    /// Memory for incomplete frames, unread responses and queued requests to clients, over all connections. At the
-    /// limit, the broker closes a connection of the client that uses the most.
+    /// Memory for incomplete frames, unread responses and queued requests to clients, over all connections. Large frames
+    /// and responses wait for their half of it. At the limit, the broker closes a connection of the client that uses the
+    /// most. Default: a quarter of the memory limit, at most 256 MiB.
     maxBufferedBytes: Bytes(16 << 20..=1 << 40) = 256 << 20, Restart;
     /// Time without a heartbeat after which a client is unregistered and its connection is closed.
     channelExpiredTimeout: Millis(1_000..=3_600_000) = 120_000, Restart;
@@ -92,7 +93,8 @@ table! {
     /// Bytes at the end of the log that stay in the page cache. Older pages are evicted when page allocation slows down
     /// appends. 0 disables eviction.
     pageCacheKeepBytes: Bytes(0..=64 << 30) = 128 << 20, Restart;
-    /// Bytes at the end of the log that a master caches in memory.
+    /// Bytes at the end of the log that a master caches in memory. Default: a sixteenth of the memory limit, at most
+    /// 64 MiB.
     tailCacheBytes: Bytes(1 << 20..=64 << 30) = 64 << 20, Restart;
     /// Hours of the day at which expired segments are deleted, as in `04` or `04;16`. Unlike in Java, they are in UTC.
     deleteWhen: Text = "04", Restart(ValueForm::HoursOfDay);
@@ -106,9 +108,11 @@ table! {
     /// Maximum number of queues of all topics together.
     maxTotalQueues: Number(10_000..=1_000_000_000) = 4_000_000, Restart;
     /// Memory for the attributes of all topics and consumer groups, including retry policies and forbidden topics.
+    /// Default: 1/32 of the memory limit, at most 128 MiB.
     maxAttributeBytes: Bytes(1 << 20..=64 << 30) = 128 << 20, Restart;
     /// Memory for the state of clients: consumers, subscriptions, queue locks and filters. A consumer or a lock takes
-    /// about 0.5 KiB, and a consumer group 2 KiB. At the limit, new state is rejected with `SYSTEM_BUSY`.
+    /// about 0.5 KiB, and a consumer group 2 KiB. At the limit, new state is rejected with `SYSTEM_BUSY`. Default: a
+    /// sixteenth of the memory limit, at most 256 MiB.
     maxClientStateBytes: Bytes(1 << 20..=64 << 30) = 256 << 20, Restart;
     /// Time between writes of the consumer offsets to disk.
     flushConsumerOffsetInterval: Millis(100..=600_000) = 5_000, Restart;
@@ -131,7 +135,8 @@ table! {
     maxTransferCountOnMessageInMemory: Number(1..=1024) = 1024, Restart;
     /// Maximum bytes per pull or POP request. A single message may exceed it.
     maxTransferBytesOnMessageInMemory: Bytes(4 << 10..=16 << 20) = 256 << 10, Restart;
-    /// Memory for messages and indexes that consumers read from the archive.
+    /// Memory for messages and indexes that consumers read from the archive. Default: an eighth of the memory limit, at
+    /// most 128 MiB.
     archiveCacheBytes: Bytes(32 << 20..=64 << 30) = 128 << 20, Restart;
     /// Maximum concurrent downloads from the archive for consumers.
     archiveFetches: Number(1..=1024) = 32, Restart;

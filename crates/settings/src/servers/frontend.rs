@@ -16,7 +16,7 @@ table! {
     /// tag, the keys and up to 128 properties may add 16 KiB.
     maxMessageSize: Bytes(1 << 10..=15 << 20) = 4 << 20, Restart;
     /// Memory for requests, responses and messages. One client ID of a proxy, or one connection of a gateway, may use a
-    /// quarter.
+    /// quarter. Default: a quarter of the memory limit, at most 256 MiB.
     maxBufferedBytes: Bytes(1 << 20..=1 << 40) = 256 << 20, Restart;
     /// Maximum number of topics whose metadata is cached. The same limit applies to consumer groups and to users.
     maxCachedNames: Number(1..=1_000_000) = 20_000, Restart;

@@ -24,7 +24,8 @@ table! {
     mqttMaxQueuedBytes: Bytes(1 << 10..=1 << 40) = 16 << 20, Restart;
     /// Maximum number of topic filters per client.
     mqttMaxSubscriptions: Number(1..=100_000) = 10_000, Restart;
-    /// Memory for the topic filters of all clients. A filter with three levels counts about 0.8 KiB.
+    /// Memory for the topic filters of all clients. A filter with three levels counts about 0.8 KiB. Default: a sixteenth
+    /// of the memory limit, at most 128 MiB.
     mqttMaxFilterBytes: Bytes(1 << 10..=1 << 40) = 128 << 20, Restart;
     /// The broker group that stores what MQTT clients publish, and their sessions. All gateways must agree. If it is empty,
     /// the first broker group by name that has MQTT state is used, or else the first.

@@ -48,7 +48,7 @@ table! {
     logLevel: Text = "info", Field("spec.logging.level");
     /// File descriptors that client connections may not use, capped at half of the process's limit.
     openFilesReserve: Number(16..=1_000_000) = 32, Restart;
-    /// Memory for incomplete large frames, over all connections.
+    /// Memory for incomplete large frames, over all connections. Default: a quarter of the memory limit, at most 64 MiB.
     maxBufferedBytes: Bytes(16 << 20..=1 << 40) = 64 << 20, Restart;
 }
 

@@ -32,7 +32,7 @@ impl QueueReader<'_> {
         } else {
             self.select_by_tags(&mut scan, chosen)?;
         }
-        Ok(scan.records)
+        self.reserve(scan.room.used_bytes).then_some(scan.records).ok_or(Failure::NoMemory)
     }
 
     /// Adds the index entries at the leading offsets that fit to `chosen`, which must be empty.
@@ -56,7 +56,9 @@ impl QueueReader<'_> {
         }
 
         chosen.truncate(chosen.iter().take_while(|entry| room.take(entry.size)).count());
-        Ok(Records::leading(offsets, chosen.len()))
+        self.reserve(room.used_bytes)
+            .then(|| Records::leading(offsets, chosen.len()))
+            .ok_or(Failure::NoMemory)
     }
 
     /// Fetches each block to the end of `chosen` and filters it there, which needs no second buffer.

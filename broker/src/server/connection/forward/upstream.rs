@@ -8,7 +8,8 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{FrameView, OwnedFrame};
 use protocol::polls::{self, EMPTY_RESPONSE_DELAY, EmptyResponse, Poll};
 use protocol::requests::ForwardedFor;
-use remoting::{Client, ClientOptions, Reply, Response};
+use remoting::transfers::Claim;
+use remoting::{Client, ClientOptions, Mailbox, Reply, Response};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -39,6 +40,8 @@ struct Completed {
     /// The size of its request in bytes.
     size: usize,
     is_poll: bool,
+    /// Covers a large response.
+    claim: Option<Claim>,
 }
 
 pub(super) struct Upstream {
@@ -122,8 +125,15 @@ impl Upstream {
     }
 
     /// Sends a request. A replaced master may still respond until `grace` after the request arrived, because after a
-    /// switchover it forwards the request in turn.
-    pub fn forward(&mut self, master: &Client, frame: &OwnedFrame, received_at: Instant, grace: Duration) {
+    /// switchover it forwards the request in turn. `claim` is held until the call ends.
+    pub fn forward(
+        &mut self,
+        master: &Client,
+        frame: &OwnedFrame,
+        claim: Option<Claim>,
+        received_at: Instant,
+        grace: Duration,
+    ) {
         let request = frame.view();
         let size = frame.size();
         let caller = Caller::of(&request);
@@ -154,13 +164,15 @@ impl Upstream {
         self.bytes += size;
         self.polls += usize::from(is_poll);
         self.calls.spawn(async move {
-            let result = tokio::select! {
+            let mut result = tokio::select! {
                 response = call => response.map_err(ResponseError::unavailable),
                 () = replaced => Err(ResponseError::master_lost()),
                 Some(()) = until_closing(closing) => Err(ResponseError::go_away()),
             };
+            drop(claim);
+            let claim = result.as_mut().ok().and_then(Response::take_claim);
             if let Some(frame) = offset_query.filter(|_| result.is_err()) {
-                return Completed { response: ForwardAction::Serve(frame), size, is_poll };
+                return Completed { response: ForwardAction::Serve(frame), size, is_poll, claim };
             }
 
             let is_unavailable = result
@@ -171,7 +183,7 @@ impl Upstream {
                 Some(poll) => Ok(delayed_empty_response(poll).await),
                 None => result.map(to_handler_result),
             };
-            Completed { response: ForwardAction::Respond(caller, received_at, result), size, is_poll }
+            Completed { response: ForwardAction::Respond(caller, received_at, result), size, is_poll, claim }
         });
     }
 
@@ -181,7 +193,7 @@ impl Upstream {
         self.calls.spawn(async move {
             let response =
                 ForwardAction::Respond(caller, received_at, Ok(delayed_empty_response(poll).await));
-            Completed { response, size: 0, is_poll: true }
+            Completed { response, size: 0, is_poll: true, claim: None }
         });
     }
 
@@ -190,10 +202,13 @@ impl Upstream {
         self.is_closing.send_replace(true);
     }
 
-    /// Returns the next received response, if any.
-    pub fn next_response(&mut self) -> Option<ForwardAction> {
-        let Completed { response, size, is_poll } =
+    /// Returns the next received response, if any. Its memory passes to the connection that owns `mailbox`.
+    pub fn next_response(&mut self, mailbox: &Mailbox) -> Option<ForwardAction> {
+        let Completed { response, size, is_poll, claim } =
             self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
+        if let Some(claim) = claim {
+            mailbox.cover(claim);
+        }
         self.bytes -= size;
         self.polls -= usize::from(is_poll);
         Some(response)
@@ -262,11 +277,11 @@ async fn delayed_empty_response(poll: Poll) -> HandlerResult {
     HandlerResult::Ready(reply)
 }
 
-fn to_handler_result(response: Response) -> HandlerResult {
+fn to_handler_result(mut response: Response) -> HandlerResult {
     let mut reply = Reply::default();
     reply.code = response.code;
     reply.remark = response.remark.clone();
-    reply.body = response.body.to_vec();
+    reply.body = std::mem::take(&mut response.body).into();
     reply.set_ext(response);
     HandlerResult::Ready(reply)
 }

@@ -12,7 +12,7 @@ use crate::base::tenant::Tenant;
 use crate::log::disk_pool::{DiskNeed, DiskQueue, Job};
 use crate::messaging::response::{HandlerResult, SuspendedRequest};
 use crate::server::broker::Broker;
-use crate::server::handlers::pull_message::{self, Allowed, Outcome};
+use crate::server::handlers::pull_message::{self, Allowed, Buffers, Outcome};
 
 /// How long a request may wait for a thread after its own timeout. No client waits longer for a response.
 const MAX_DISK_WAIT: Duration = Duration::from_secs(30);
@@ -72,17 +72,12 @@ impl DiskJob {
         match &mut waiter.inner {
             SuspendedRequest::Pull(pull) => {
                 let mut response = Vec::new();
-                let outcome = pull_message::respond(
-                    broker,
-                    &waiter.caller,
-                    pull,
-                    *allowed,
-                    &mut Vec::new(),
-                    &mut response,
-                );
+                let buffers =
+                    Buffers { memory: &waiter.memory, entries: &mut Vec::new(), out: &mut response };
+                let outcome = pull_message::respond(broker, &waiter.caller, pull, *allowed, buffers);
                 Attempt::Pull(outcome, response)
             }
-            SuspendedRequest::Other(other) => match other.poll_blocking() {
+            SuspendedRequest::Other(other) => match other.poll_blocking(&waiter.memory) {
                 Some(result) => Attempt::Other(result),
                 None => other.disk_need().map_or(Attempt::Waiting, Attempt::Again),
             },
@@ -124,13 +119,19 @@ impl PendingResponses {
             Attempt::Waiting => self.suspend_or_time_out(waiter, Instant::now(), out),
             Attempt::Pull(outcome, response) => {
                 match self.on_pull_outcome(&mut waiter, outcome, response.len()) {
-                    Polled::Done => out.extend_from_slice(&response),
+                    Polled::Done => {
+                        out.extend_from_slice(&response);
+                        self.cover(&mut waiter.memory);
+                    }
                     Polled::Waiting | Polled::NeedsDisk(_) => {
                         self.suspend_or_time_out(waiter, Instant::now(), out)
                     }
                 }
             }
-            Attempt::Other(result) => self.respond_metered(caller, received_at, waiter.meter, result, out),
+            Attempt::Other(result) => {
+                self.cover(&mut waiter.memory);
+                self.respond_metered(caller, received_at, waiter.meter, result, out);
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use protocol::header::Serialization;
 use protocol::json::JsonBody;
 use protocol::message::read_offset_msg_id;
 use protocol::requests::{ConsumeDirectly, EncodeExt, GetConsumerRunningInfo, GetConsumerStatus};
+use remoting::transfers::Allowance;
 
 use crate::base::error::ResponseError;
 use crate::base::quotas;
@@ -118,7 +119,7 @@ struct StatusCollector {
 impl StatusCollector {
     fn collect(&mut self) {
         let answered = self.pending.extract_if(.., |(client, relayed)| {
-            let Some(response) = relayed.poll() else { return false };
+            let Some(response) = relayed.poll(&Allowance::default()) else { return false };
             if let Ok(HandlerResult::Ready(reply)) = response
                 && protocol::json::check_request(&reply.body).is_ok()
                 && let Ok(status) = ConsumerStatus::decode(&reply.body)
@@ -136,7 +137,7 @@ impl LongPoll for StatusCollector {
         STATUS_TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         self.collect();
         self.pending.is_empty().then(|| Ok(HandlerResult::body(&self.status)))
     }
@@ -149,7 +150,7 @@ impl LongPoll for StatusCollector {
         self.pending.iter_mut().for_each(|(_, relayed)| relayed.unregister(waker));
     }
 
-    fn on_timeout(mut self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(mut self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         self.collect();
         Ok(HandlerResult::body(&self.status))
     }

@@ -9,6 +9,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
 use remoting::Peer;
+use remoting::transfers::Allowance;
 use tracing::info;
 
 use crate::base::clock::blocking;
@@ -172,7 +173,7 @@ impl LongPoll for AwaitedEdit {
         REPLICATION_TIMEOUT
     }
 
-    fn poll(&mut self) -> Option<Result<HandlerResult, ResponseError>> {
+    fn poll(&mut self, _: &Allowance) -> Option<Result<HandlerResult, ResponseError>> {
         self.edit
             .is_applied(self.catalog.users.get(&self.edit.name).as_ref(), &self.catalog.access.keys())
             .then(|| Ok(HandlerResult::success()))
@@ -186,7 +187,7 @@ impl LongPoll for AwaitedEdit {
         self.catalog.users.unregister(waker);
     }
 
-    fn on_timeout(self: Box<Self>) -> Result<HandlerResult, ResponseError> {
+    fn on_timeout(self: Box<Self>, _: &Allowance) -> Result<HandlerResult, ResponseError> {
         // If the master is unavailable, the tool would report success for a change that no broker applied.
         if self.catalog.role.is_master() || !self.catalog.role.link().state().connected {
             return Err(master_only_error());

@@ -10,7 +10,7 @@ use protocol::requests::PullMessageReply;
 use store::Entry;
 
 use super::decide::{Action, Finding, decide_action, decide_position};
-use super::{Allowed, Outcome, check_permission};
+use super::{Allowed, Buffers, Outcome, check_permission};
 use crate::base::caller::Caller;
 use crate::base::clock::blocking;
 use crate::base::error::{Medium, ResponseError};
@@ -23,16 +23,15 @@ use crate::messaging::reads::{cold, in_memory};
 use crate::messaging::subscriptions::deleted_unread;
 use crate::server::broker::Broker;
 
-/// Tries to serve a pull, and encodes the response into `out` unless the pull has to wait. `entries` is a buffer.
+/// Tries to serve a pull, and encodes the response unless the pull has to wait.
 pub fn respond(
     broker: &Broker,
     caller: &Caller,
     pull: &Pull,
     allowed: Allowed,
-    entries: &mut Vec<Entry>,
-    out: &mut Vec<u8>,
+    Buffers { memory, entries, out }: Buffers<'_>,
 ) -> Outcome {
-    let reader = QueueReader::new(broker, &pull.queue).waiting(allowed.block);
+    let reader = QueueReader::new(broker, &pull.queue).waiting(allowed.block).within(memory);
     let responder = responder_role(broker);
     let allowed = Allowed { redirect: allowed.redirect && responder.redirects(), ..allowed };
 
@@ -113,7 +112,8 @@ impl Attempt<'_> {
                 self.min = next;
                 self.position()
             }
-            Ok(Read::Pending(Medium::Archive)) => Finding::AwaitsArchive,
+            Ok(Read::NoMemory) if pull.suspend < cold::MIN_WAIT => return Outcome::NeedsTime,
+            Ok(Read::NoMemory | Read::Pending(Medium::Archive)) => Finding::Delayed,
             Ok(Read::Pending(Medium::Disk)) => return Outcome::NeedsDisk,
             // The master may still have on its disk what is damaged in the archive.
             Err(_) if allowed.redirect && self.is_archived() => return self.encode(Action::Redirect, out),

@@ -14,8 +14,8 @@ pub enum Finding {
     End,
     /// The offset is out of range. The client must continue at this one.
     Moved(u64),
-    /// The archive has not responded yet.
-    AwaitsArchive,
+    /// The messages wait for the archive, or for memory.
+    Delayed,
     /// No message before this offset was selected, and there may be more.
     Scanned(u64),
     /// A filter expression has rejected all messages up to this offset, the end of the queue.
@@ -42,10 +42,10 @@ pub fn decide_action(finding: Finding, offset: u64, allowed: Allowed) -> Action 
             Action::Respond(ResponseCode::PULL_RETRY_IMMEDIATELY, next)
         }
         // The master would have to wait for the archive too.
-        Finding::AwaitsArchive if allowed.wait => Action::Suspend(offset),
+        Finding::Delayed if allowed.wait => Action::Suspend(offset),
         _ if allowed.redirect => Action::Redirect,
         Finding::End if allowed.wait => Action::Suspend(offset),
-        Finding::End | Finding::AwaitsArchive => Action::Respond(ResponseCode::PULL_NOT_FOUND, offset),
+        Finding::End | Finding::Delayed => Action::Respond(ResponseCode::PULL_NOT_FOUND, offset),
         Finding::Moved(next) => Action::Respond(ResponseCode::PULL_OFFSET_MOVED, next),
     }
 }
@@ -119,7 +119,7 @@ mod tests {
         for (finding, want) in [
             (Finding::End, [not_found, Suspend(5), Redirect, Redirect]),
             (Finding::Moved(9), [moved, moved, Redirect, Redirect]),
-            (Finding::AwaitsArchive, [not_found, Suspend(5), Redirect, Suspend(5)]),
+            (Finding::Delayed, [not_found, Suspend(5), Redirect, Suspend(5)]),
             (Finding::Scanned(9), [retry; 4]),
             (Finding::AllRejected(9), [retry, Suspend(9), retry, Suspend(9)]),
         ] {
