@@ -32,4 +32,13 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare
+      # The tests of memory limits create cgroups. With cgroup v2, their parent must have no processes of its own.
+      - if: matrix.part == 'compat'
+        working-directory: /sys/fs/cgroup
+        run: |
+          mkdir job
+          until echo +memory > cgroup.subtree_control; do
+            while read -r id; do echo "$id" > job/cgroup.procs || true; done < cgroup.procs
+          done
+        timeout-minutes: 1
       - run: .ci/run ${{ matrix.part }}

@@ -175,12 +175,18 @@ impl Connection {
             if let Some(found) = self.take(responses)? {
                 return Ok(found);
             }
-            let mut chunk = [0; 64 * 1024];
-            match self.stream.read(&mut chunk)? {
-                0 => return Err(ErrorKind::UnexpectedEof.into()),
-                n => self.buffer.extend_from_slice(&chunk[..n]),
-            }
+            self.read_once()?;
         }
+    }
+
+    /// Reads up to 64 KiB, which a later [`Connection::receive`] decodes.
+    pub fn read_once(&mut self) -> io::Result<()> {
+        let mut chunk = [0; 64 * 1024];
+        match self.stream.read(&mut chunk)? {
+            0 => return Err(ErrorKind::UnexpectedEof.into()),
+            n => self.buffer.extend_from_slice(&chunk[..n]),
+        }
+        Ok(())
     }
 
     /// Reads and drops what the server sends until it closes the connection or is silent for `silence`. Returns

@@ -3,11 +3,11 @@
 //!
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
-//!   [`process`] inspects them; [`volume`] gives them small disks and [`filler`] fills those
+//!   [`process`] inspects them; [`volume`] gives them small disks and [`filler`] fills those; [`cgroup`] limits their memory
 //! - Replication: [`group`] connects brokers, with or without controllers, through a [`relay`]; [`replica`] and [`logs`]
 //!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
-//!   [`healthy`] generate traffic
+//!   [`healthy`] generate traffic; [`amqp`] encodes frames
 //! - Verification: [`ledger`] for ordinary messages, [`pending_messages`] for scheduled and half messages,
 //!   [`application_ledger`] for what official clients send and receive
 //! - Migration from Java RocketMQ: [`migration`], [`takeover`]
@@ -15,7 +15,9 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod acceptance;
+pub mod amqp;
 pub mod application_ledger;
+pub mod cgroup;
 pub mod cli;
 pub mod cluster;
 pub mod command;

@@ -12,6 +12,7 @@ use testkit::http;
 use testkit::wait::DEADLINE;
 use testkit::wait::{until, until_within};
 
+use crate::cgroup::{self, Cgroup};
 use crate::command::Environment;
 use crate::connection::Connection;
 use crate::process::Process;
@@ -40,6 +41,19 @@ pub enum Program {
     JavaBroker,
 }
 
+impl Program {
+    fn binary(self) -> &'static str {
+        match self {
+            Program::NameServer => "gantry-namesrv",
+            Program::Broker | Program::MeasuredBroker => "gantry-broker",
+            Program::Controller => "gantry-controller",
+            Program::Proxy => "gantry-proxy",
+            Program::Gateway => "gantry-gateway",
+            Program::JavaBroker => panic!("Apache's broker is not one of our programs"),
+        }
+    }
+}
+
 /// A configured server, running or not. Dropping it stops the process.
 #[derive(Debug)]
 pub struct Server {
@@ -60,6 +74,7 @@ struct Running {
     child: Option<Child>,
     starts: usize,
     release: Option<PathBuf>,
+    cgroup: Option<PathBuf>,
 }
 
 impl Server {
@@ -98,6 +113,15 @@ impl Server {
         self.lock().release = program.map(Path::to_owned);
     }
 
+    /// Restarts it under a memory limit, as the program of its image.
+    pub fn restart_with_memory(&self, bytes: u64) -> Cgroup {
+        let cgroup = Cgroup::with_limit(bytes);
+        self.kill();
+        self.lock().cgroup = Some(cgroup.dir().to_owned());
+        self.start_and_wait();
+        cgroup
+    }
+
     /// Starts it without waiting for anything.
     ///
     /// # Panics
@@ -115,6 +139,11 @@ impl Server {
         let mut running = self.lock();
         assert!(running.child.is_none(), "{} runs already", self.name);
         running.starts += 1;
+        if let Some(dir) = &running.cgroup {
+            let mut command = cgroup::command(dir, &command::program(self.program.binary()));
+            running.child = Some(command::spawn_with_log(command.arg("--config").arg(&config), &log));
+            return;
+        }
         running.child = Some(match self.program {
             Program::NameServer => command::member("namesrv", &config, environment, &log),
             Program::Broker => command::member("broker", &config, environment, &log),

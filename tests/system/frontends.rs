@@ -1,6 +1,6 @@
 //! Tests that the users of a proxy or a gateway cannot starve each other.
 
-mod fixture;
+pub mod fixture;
 mod large_requests;
 mod quotas;
 mod shares;

@@ -9,6 +9,7 @@ mod delivery;
 mod failover;
 mod frontends;
 mod large_lists;
+mod memory_limits;
 mod migrate;
 mod mqtt;
 mod node_local;

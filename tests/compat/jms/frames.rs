@@ -8,19 +8,13 @@ use protocol::requests::Fields;
 use testkit::campaign::{seed, size};
 use testkit::random::Random;
 use testkit::wait::DEADLINE;
+use tests::amqp::*;
 use tests::connection::Connection;
 use tests::gateway::Gateway;
 use tests::mutate::mutate;
 
 use crate::jms::{await_empty, cluster, create_topic};
 
-const NULL: &[u8] = b"\x40";
-const YES: &[u8] = b"\x41";
-const NO: &[u8] = b"\x42";
-const ZERO: &[u8] = b"\x43";
-const ONE: &[u8] = b"\x52\x01";
-const TWO: &[u8] = b"\x52\x02";
-const MANY: &[u8] = b"\x52\xff";
 /// How far the gateway's peak memory may grow. Its allocations fail at four times as much, which includes unused mappings.
 const MEMORY_CAP: u64 = 80 << 20;
 
@@ -171,10 +165,6 @@ fn large_value(random: &mut Random) -> Vec<u8> {
     }
 }
 
-fn attach(name: &str, handle: &[u8], role: &[u8], source: &[u8], target: &[u8]) -> Vec<u8> {
-    frame(0, &list(0x12, &[&text(name), handle, role, NULL, NULL, source, target, NULL, NULL, ZERO]))
-}
-
 fn opening() -> Vec<Vec<u8>> {
     let filter = map(
         b"\xa3\x01s",
@@ -233,29 +223,6 @@ fn transfer(handle: &[u8], state: &[u8], payload: &[u8]) -> Vec<u8> {
     frame(0, &[&list(0x14, &[handle, ZERO, b"\xa0\0", ZERO, NO, NO, NULL, state]), payload].concat())
 }
 
-fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
-    [&(body.len() as u32 + 8).to_be_bytes(), &[2, kind, 0, 0], body].concat()
-}
-
-fn list(descriptor: u8, fields: &[&[u8]]) -> Vec<u8> {
-    let all = fields.concat();
-    [
-        &[0, 0x53, descriptor, 0xd0],
-        &(all.len() as u32 + 4).to_be_bytes(),
-        &[0, 0, 0, fields.len() as u8],
-        &all[..],
-    ]
-    .concat()
-}
-
 fn map(key: &[u8], value: &[u8]) -> Vec<u8> {
     [&[0xc1, (key.len() + value.len() + 1) as u8, 2], key, value].concat()
-}
-
-fn value(inner: &[u8]) -> Vec<u8> {
-    [b"\0\x53\x77", inner].concat()
-}
-
-fn text(text: &str) -> Vec<u8> {
-    [&[0xa1, text.len() as u8], text.as_bytes()].concat()
 }
