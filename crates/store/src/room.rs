@@ -23,6 +23,8 @@ pub(crate) struct Room {
     ends: [AtomicU64; 5],
     measure_at: AtomicU64,
     used_percent: AtomicU8,
+    /// The size of indexes, checksums and the like.
+    other_bytes: AtomicU64,
     /// The bounds of the log when sends stopped or, if that was later, when a segment was deleted.
     when_full: Mutex<Range<u64>>,
     /// Its lock also serializes measurements.
@@ -38,6 +40,7 @@ impl Room {
             ends: [u64::MAX; 5].map(AtomicU64::new),
             measure_at: AtomicU64::new(u64::MAX),
             used_percent: AtomicU8::new(0),
+            other_bytes: AtomicU64::new(0),
             when_full: Mutex::new(u64::MAX..u64::MAX),
             reserve: Mutex::new(reserve),
             explanation: Mutex::default(),
@@ -108,7 +111,7 @@ impl Store {
         used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
     }
 
-    /// Returns the space that the thresholds of retention apply to. Blocks on disk I/O.
+    /// Returns the space that the thresholds of retention apply to. Costs one system call.
     pub fn space(&self) -> io::Result<Space> {
         self.space_with(&self.room.reserve.lock())
     }
@@ -154,6 +157,8 @@ impl Store {
     }
 
     fn measure(&self) -> io::Result<u8> {
+        self.room.other_bytes.store(self.sum_other_files()?, Relaxed);
+
         let mut reserve = self.room.reserve.lock();
         // Read first, so that a concurrent append counts twice rather than not at all.
         let end = self.written();
@@ -192,17 +197,25 @@ impl Store {
 
     fn space_with(&self, reserve: &Reserve) -> io::Result<Space> {
         // Segments are sparse files, so their lengths say nothing.
-        let mut own_bytes = self.written().saturating_sub(self.begin()) + reserve.bytes();
-        let checksums = checksums::dir(&self.log_dir);
-        let set_aside = set_aside::dir(&self.log_dir);
-        for dir in [&self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
-            for name in disk::list_if_exists(&*self.disk, dir)? {
-                own_bytes += self.file_bytes(&dir.join(name));
-            }
-        }
+        let log_bytes = self.written().saturating_sub(self.begin());
+        let own_bytes = log_bytes + reserve.bytes() + self.room.other_bytes.load(Relaxed);
 
         let file_system = self.disk.space(&self.log_dir)?;
         Ok(limits::decide_space(file_system, self.config.space_bytes, own_bytes))
+    }
+
+    /// Adds up the files that accompany the log. There are several for each segment.
+    fn sum_other_files(&self) -> io::Result<u64> {
+        let checksums = checksums::dir(&self.log_dir);
+        let set_aside = set_aside::dir(&self.log_dir);
+
+        let mut bytes = 0;
+        for dir in [&self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
+            for name in disk::list_if_exists(&*self.disk, dir)? {
+                bytes += self.file_bytes(&dir.join(name));
+            }
+        }
+        Ok(bytes)
     }
 
     /// Returns the size of a file. One that was removed meanwhile counts as empty.

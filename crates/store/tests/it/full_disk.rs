@@ -16,7 +16,7 @@ const GIB: u64 = 1 << 30;
 
 fn open(disk: &MemoryDisk, segment_bytes: u64) -> Arc<Store> {
     let retention = RetentionPolicy { deletes_unexpired: false, force_percent: 85, ..keep_everything() };
-    let config = StoreConfig { segment_bytes, retention, ..StoreConfig::new("/s") };
+    let config = StoreConfig { segment_bytes, retention, prewrite_bytes: 0, ..StoreConfig::new("/s") };
     Store::open(config, Arc::new(disk.clone())).unwrap()
 }
 
@@ -37,7 +37,7 @@ fn a_burst_of_sends_leaves_the_reserve_to_retries_and_those_to_acknowledgements(
     let store = open(&MemoryDisk::new(4 * MIB), MIB);
 
     for (purpose, percent) in
-        [(Purpose::Send, 90), (Purpose::Retry, 95), (Purpose::Delivery, 98), (Purpose::Bookkeeping, 99)]
+        [(Purpose::Send, 90), (Purpose::Retry, 94), (Purpose::Delivery, 98), (Purpose::Bookkeeping, 99)]
     {
         let (error, used) = write_until_rejected(&store, purpose);
         assert!(error.contains("percent used"), "{purpose:?}: {error}");
