@@ -30,19 +30,23 @@ pub(super) fn switchover(desired: &Desired, index: u32, from: u32, to: u32, why:
 
 /// Returns the members that can become the master, best first. They must be in sync and not about to be scaled in.
 pub(super) fn successors(desired: &Desired, group: &ObservedGroup) -> Vec<u32> {
+    let too_full = too_full(desired, group);
     let is_candidate = |ordinal: &u32| {
         group.master() != GroupMaster::Member(*ordinal) && *ordinal < desired.replicas_per_group()
     };
+
     let mut successors: Vec<u32> = group.workload.ready().filter(is_candidate).collect();
-
-    // The controllers move the role from a full disk to one with room, and the two moves would alternate forever.
-    let level = |ordinal: u32| Some(disk_level(desired, &group.workload.pods.get(&ordinal)?.name)?.0);
-    if group.workload.ready().any(|ordinal| level(ordinal) == Some(DiskLevel::Normal)) {
-        successors.retain(|ordinal| level(*ordinal) != Some(DiskLevel::Full));
-    }
-
+    successors.retain(|ordinal| !too_full.contains(ordinal));
     successors.sort_by_key(|ordinal| is_cordoned(desired, group, *ordinal));
     successors
+}
+
+/// Returns the members whose disk is full while another has room. The controllers would move the role away from them,
+/// and the two moves would alternate forever.
+pub(super) fn too_full(desired: &Desired, group: &ObservedGroup) -> Vec<u32> {
+    let level = |ordinal: u32| Some(disk_level(desired, &group.workload.pods.get(&ordinal)?.name)?.0);
+    let has_room = group.workload.ready().any(|ordinal| level(ordinal) == Some(DiskLevel::Normal));
+    group.workload.ready().filter(|ordinal| has_room && level(*ordinal) == Some(DiskLevel::Full)).collect()
 }
 
 fn is_cordoned(desired: &Desired, group: &ObservedGroup, ordinal: u32) -> bool {

@@ -182,6 +182,7 @@ fn rollout_view(
         successor: switches_over
             .then(|| controller_commands::successors(desired, group).first().copied())
             .flatten(),
+        too_full: switches_over.then(|| controller_commands::too_full(desired, group).pop()).flatten(),
         migrates,
         serves: records.groups.get(&index).is_some_and(|record| record.state != GroupState::Joining),
         active,

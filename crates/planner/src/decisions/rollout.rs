@@ -26,6 +26,8 @@ pub(crate) struct Group {
     pub(crate) min_in_sync: Option<usize>,
     /// The member that the master is switched over to before it restarts.
     pub(crate) successor: Option<u32>,
+    /// A member that is no successor only because its disk is full.
+    pub(crate) too_full: Option<u32>,
     /// Whether all members restart together to migrate to mode `Controller`.
     pub(crate) migrates: bool,
     /// Whether clients are routed to the group. A joining group is not, so its failures disrupt no client.
@@ -233,6 +235,16 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, read_only: &BTreeSet<u32
         return Next::Wait(rolling_out(text));
     }
 
+    let is_irreplaceable = ordinal == master && member.ready && group.successor.is_none();
+    if let Some(full) = group.too_full.filter(|_| is_irreplaceable) {
+        let text = format!(
+            "the master of broker group {} is its only replica with room, and the disk of replica {full} is full: \
+             expand that volume, or let lagging consumer groups catch up",
+            group.index
+        );
+        return Next::Wait(Waiting::blocked(WaitReason::StoragePressure, text));
+    }
+
     let method = match group.successor.filter(|_| ordinal == master && member.ready) {
         Some(successor) => RestartMethod::Switchover(successor),
         None if group.migrates => RestartMethod::StopGroup,
@@ -396,6 +408,20 @@ mod tests {
     fn group(index: u32, members: Vec<Member>) -> Group {
         let writable = members[0].ready;
         Group { index, master: Some(0), serves: true, active: true, writable, members, ..Group::default() }
+    }
+
+    #[test]
+    fn the_only_replica_with_room_does_not_restart() {
+        let current = Member { ready: true, ..Member::default() };
+        let outdated = Member { outdated: Some("it is outdated".to_owned()), ..current.clone() };
+        let with = |too_full| Group {
+            min_in_sync: Some(1),
+            too_full,
+            ..group(0, vec![outdated.clone(), current.clone()])
+        };
+
+        assert!(decide(&[with(None)], &rules()).restart.is_some());
+        assert!(decide(&[with(Some(1))], &rules()).restart.is_none());
     }
 
     fn read_only(group: Group, since: Option<i64>) -> Group {

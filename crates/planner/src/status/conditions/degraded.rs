@@ -46,9 +46,6 @@ impl View<'_, '_> {
         if let Some(fault) = first_blocking_fault(faults::all(self.desired, self.groups, self.lossy)) {
             return fault;
         }
-        if let Some(pressure) = self.storage_pressure() {
-            return pressure;
-        }
 
         let mut name_servers = 0..self.desired.effective.name_servers.replicas;
         if let Some(ordinal) =
@@ -80,6 +77,11 @@ impl View<'_, '_> {
 
         if let Some(text) = ObservedRelays::of(self.desired).and_then(|relays| relays.shortage()) {
             return state("True", "NodeWithoutRelay", text);
+        }
+
+        // Last, because it can go on for days.
+        if let Some(pressure) = self.storage_pressure() {
+            return pressure;
         }
 
         state("False", "AsExpected", "every server is ready and in sync")

@@ -1,6 +1,7 @@
 //! Tests the changes of version that the planner allows. Every supported version has all features of a store, so
 //! `manifest::versions` tests a rollback to one that lacks a feature.
 
+use manifest::features::{ALL, Feature, SMALL_SEGMENTS};
 use planner::dry_run::report::Report;
 use planner::dry_run::{settled, simulate};
 use planner::observed::{Observation, OperatorSettings};
@@ -8,15 +9,15 @@ use serde_json::json;
 
 use super::{manifest, now, restarts};
 
-/// Changes the version of a cluster in which the last broker uses every feature. Returns the reasons for a rejection, and
+/// Changes the version of a cluster in which the last broker uses these features. Returns the reasons for a rejection, and
 /// the number of restarts.
-fn change_version(from: &str, to: &str) -> (Vec<String>, usize) {
+fn change_version(from: &str, to: &str, features: &[Feature]) -> (Vec<String>, usize) {
     let at = |version| manifest(&[("version", json!(version))]);
     let mut observed = settled(&at(from), &OperatorSettings::default(), now());
     let Some(Observation::Known(broker)) = observed.members.get_mut("mq-broker-1-1") else {
         panic!("the broker does not respond")
     };
-    broker.features = Vec::from_iter(manifest::features::ALL.map(|feature| feature.name.to_owned()));
+    broker.features = Vec::from_iter(features.iter().map(|feature| feature.name.to_owned()));
 
     let run = simulate(&at(to), &observed, now());
     (Report::of(&observed, &run, Vec::new(), Vec::new()).refused, restarts(&run).len())
@@ -24,6 +25,16 @@ fn change_version(from: &str, to: &str) -> (Vec<String>, usize) {
 
 #[test]
 fn the_last_version_before_1_and_1_are_neighbours() {
-    assert_eq!(change_version("0.3.0", "1.0.0"), (Vec::new(), 5));
-    assert_eq!(change_version("1.0.0", "0.3.0"), (Vec::new(), 5));
+    let older = Vec::from_iter(ALL.into_iter().filter(|feature| *feature != SMALL_SEGMENTS));
+    assert_eq!(change_version("0.3.0", "1.0.0", &older), (Vec::new(), 5));
+    assert_eq!(change_version("1.0.0", "0.3.0", &older), (Vec::new(), 5));
+}
+
+#[test]
+fn a_store_that_has_chosen_small_segments_cannot_go_back() {
+    let (refused, restarts) = change_version("1.0.0", "0.3.0", &[SMALL_SEGMENTS]);
+    assert!(
+        refused[0].contains("the brokers use the feature small-segments") && restarts == 0,
+        "{refused:?}"
+    );
 }
