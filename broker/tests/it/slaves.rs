@@ -429,6 +429,7 @@ async fn slave_behind_the_masters_retention_resets_its_log() {
     let slave = Member::start_slave(fresh.path(), &small, &master).await;
     slave.wait_caught_up(&master).await;
     assert_eq!((slave.broker.store.begin(), slave.link().log_resets()), (begin, 0));
+    assert!(slave.link().applied.is_current(), "or it would copy the tables every minute");
     assert_same_log(&master, &slave, begin);
     slave.stop().await;
     master.stop().await;

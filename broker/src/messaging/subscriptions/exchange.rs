@@ -2,7 +2,8 @@
 //! later, that gets a topic later, or that was down when a consumer group started, learns here that the group is not new.
 //! It needs neither the operator nor a running consumer for that.
 //!
-//! A master asks all others while it, or one of its topics, is new. Otherwise it asks [`MASTERS_PER_ROUND`] in turn, so
+//! A master asks all others while it, or one of its topics, is new, and after it was cut off.
+//! Otherwise it asks [`MASTERS_PER_ROUND`] in turn, so
 //! that an idle master costs the same in a cluster of any size. Masters also pass on what they have copied.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -62,6 +63,15 @@ enum Reach {
     NextInTurn,
 }
 
+/// Which of the masters that a round asked have responded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Responded {
+    All,
+    Part,
+    /// This master may be cut off.
+    Nobody,
+}
+
 /// Copies start times until it is cancelled.
 pub async fn run(catalog: &Catalog, peers: &Peers) {
     let began = Instant::now();
@@ -78,8 +88,13 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         }
 
         let reach = if is_waiting || Instant::now() < ask_all_until { Reach::All } else { Reach::NextInTurn };
-        let is_complete = round(catalog, peers, &mut sources, reach).await;
-        is_waiting = !is_complete && began.elapsed() < MAX_UNINFORMED;
+        let responded = round(catalog, peers, &mut sources, reach).await;
+        // When it is reachable again, consumers may soon come whose groups have started meanwhile.
+        if responded == Responded::Nobody {
+            ask_all_until = Instant::now() + ASK_ALL_FOR;
+        }
+
+        is_waiting = responded != Responded::All && began.elapsed() < MAX_UNINFORMED;
         if !is_waiting {
             catalog.uninformed.set(None);
         }
@@ -110,15 +125,20 @@ fn record_established(catalog: &Catalog) {
     });
 }
 
-/// Copies from several masters at once. Returns whether each of them has responded.
-async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: Reach) -> bool {
+/// Copies from several masters at once.
+async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: Reach) -> Responded {
     if sources.needs_lookup(reach) {
-        let Some(groups) = peers.groups(catalog).await else { return false };
+        let Some(groups) = peers.groups(catalog).await else { return Responded::Nobody };
         sources.on_lookup(&catalog.config.name, groups);
     }
 
     let copies = sources.take_turns(reach).map(|source| source.copy(catalog, peers));
-    join_all(copies).await.iter().all(Option::is_some)
+    let results = join_all(copies).await;
+    match results.iter().flatten().count() {
+        count if count == results.len() => Responded::All,
+        0 => Responded::Nobody,
+        _ => Responded::Part,
+    }
 }
 
 impl Sources {

@@ -38,6 +38,8 @@ pub(super) struct Joined {
     pub history: Option<History>,
     /// Treatment of local table entries that the master does not have.
     pub absent: MissingEntries,
+    /// Whether the master logs offsets on a full disk too. One of 0.3, which has no lineage, does not.
+    pub always_logs: bool,
 }
 
 /// Joins a master. On success, the slave's log is a prefix of the master's and its tables match the master's.
@@ -80,11 +82,17 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
         Kind::Java => Position { incomplete: true, ..Position::default() }.save(&context.config),
     })
     .map_err(disk("record the kind of master"))?;
+
+    // Not left to the stream, because a reset after the copy of the tables would call for another copy.
+    if elected.is_none() && context.store.is_empty_log() && context.store.written() != bounds.begin {
+        reset_log(context, link, bounds.begin).map_err(disk("begin where the master's log begins"))?;
+    }
     if kind == Kind::Java && context.store.is_empty_log() {
-        seed_from_java(context, link, &client, bounds).await?;
+        seed_from_java(context, &client, bounds).await?;
     }
 
-    link.applied.on_join(master.gantry.as_ref().and_then(|gantry| gantry.lineage));
+    let lineage = master.gantry.as_ref().and_then(|gantry| gantry.lineage);
+    link.applied.on_join(lineage);
     if elected.is_some() && link.applied.is_current() {
         blocking(|| drop_deleted(context, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
     } else {
@@ -99,7 +107,15 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
 
     let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(|| no_master(&client))?;
     let absent = MissingEntries::for_master(master.gantry.as_ref());
-    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history, absent })
+    Ok(Joined {
+        kind,
+        tls: client.kind(),
+        ha_address,
+        end: bounds.end,
+        history,
+        absent,
+        always_logs: lineage.is_some(),
+    })
 }
 
 /// Checks that the local log can be continued from a master's, and discards what has to be replicated again.
@@ -229,15 +245,7 @@ async fn own_log(context: &SlaveContext, client: &Client, master: LogBounds) -> 
 
 /// Seeds an empty log with the start of a Java master's, so that the first reported offset is not 0. For offset 0, a
 /// Java master sends only its last file.
-async fn seed_from_java(
-    context: &SlaveContext,
-    link: &SlaveLink,
-    client: &Client,
-    master: LogBounds,
-) -> Result<(), JoinError> {
-    if context.store.written() != master.begin {
-        reset_log(context, link, master.begin).map_err(disk("begin where the master's log begins"))?;
-    }
+async fn seed_from_java(context: &SlaveContext, client: &Client, master: LogBounds) -> Result<(), JoinError> {
     if master.begin > 0 || master.end == 0 {
         return Ok(());
     }

@@ -48,6 +48,10 @@ pub(super) async fn poll_loop(master: &Attempt<'_>, joined: &Joined, logger: &mu
     // Consumers may have committed here while there was no master.
     pushes.reset_immediately();
 
+    // The disks of replicas fill together.
+    let may_miss_offsets = || !joined.always_logs && !context.store.has_room(0);
+    let needs_tables = || !link.applied.is_current() || may_miss_offsets();
+
     let mut java = JavaMaster::default();
     let mut last_error = None;
     loop {
@@ -66,7 +70,7 @@ pub(super) async fn poll_loop(master: &Attempt<'_>, joined: &Joined, logger: &mu
                 }
             }
             _ = probes.tick() => lag.probe(master).await.map(|now| in_sync = now),
-            _ = tables.tick(), if !link.applied.is_current() => master.poll_tables().await,
+            _ = tables.tick(), if needs_tables() => master.poll_tables().await,
             _ = positions.tick(), if joined.kind == Kind::Java => master.poll_position(&mut java).await,
             _ = pushes.tick(), if !link.local_offsets.is_empty() => master.poll_offsets(joined.absent).await,
         };
