@@ -21,7 +21,7 @@ const LARGE: usize = 4 * MIB - 1024;
 const BROKER_LIMIT: u64 = 256 << 20;
 const FRONTEND_LIMIT: u64 = 128 << 20;
 /// Clients take turns, so the last one waits for all others.
-const PATIENCE: Duration = Duration::from_secs(100);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(100);
 /// How long clients delay the end of a transfer, because loopback alone would finish each before the next begins.
 const NETWORK_DELAY: Duration = Duration::from_millis(700);
 /// The address of the clients that do not read.
@@ -37,7 +37,7 @@ struct Queue<'a> {
 
 impl Queue<'_> {
     fn connect(self) -> Connection {
-        Connection::connect(self.addr).unwrap().with_timeout(PATIENCE).unwrap()
+        Connection::connect(self.addr).unwrap().with_timeout(LOAD_TIMEOUT).unwrap()
     }
 
     /// Sends a pull that waits for a message.

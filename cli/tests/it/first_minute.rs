@@ -166,7 +166,7 @@ fn status_shows_the_single_broker() {
     assert!(cluster.json(&["status"])[0]["log_end"].as_i64().unwrap() > before);
     let table = cluster.gantry(&["status"]);
     assert!(table.starts_with("CLUSTER ") && table.contains(" 1 of 1 "), "{table}");
-    assert!(table.trim_end().ends_with(" %  quickstart-broker-0-0"), "{table}");
+    assert!(table.split_whitespace().rev().take(2).eq(["quickstart-broker-0-0", "%"]), "{table}");
     let refused = cluster.gantry_error(&["status", "--cluster", "Other"]);
     assert_eq!(refused, "gantry: cluster Other is not known to the name server; known are: DefaultCluster\n");
     cluster.stop();

@@ -410,12 +410,16 @@ fn a_master_whose_disk_hangs_or_fails_is_replaced() {
 
 #[test]
 fn a_group_whose_disks_are_all_full_elects_a_master() {
-    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 10);
+    let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 300);
     let group = &idle.group;
+    let log_bytes = idle.master().end();
     idle.crash();
     for broker in group.brokers() {
-        // Its one segment, and the small files beside it, take 98 to 99 % of this.
-        broker.set("storeSpaceBytes", "266000");
+        let files = ["index", "checksums"].map(|dir| fs::read_dir(broker.store().join(dir)).unwrap());
+        let other_bytes: u64 =
+            files.into_iter().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+        broker.set("cleanFileForciblyEnable", "false");
+        broker.set("storeSpaceBytes", &((log_bytes + other_bytes) * 100 / 93).to_string());
         broker.start();
     }
     group.wait_for("a master", |status| status.writable);
@@ -445,6 +449,7 @@ fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_s
         let files = ["index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)));
         let used: u64 =
             files.into_iter().flatten().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+        broker.set("cleanFileForciblyEnable", "false");
         broker.set("storeSpaceBytes", &((log_bytes + used) * 100 / 93).to_string());
         broker.set_clock(2 * 3600);
         broker.start();

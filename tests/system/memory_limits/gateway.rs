@@ -139,7 +139,7 @@ fn amqp_link(fixture: &Fixture, id: usize, attach: &[u8]) -> TcpStream {
     ];
 
     let mut socket = TcpStream::connect(("127.0.0.1", fixture.gateway.amqp)).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(LOAD_TIMEOUT)).unwrap();
     socket.write_all(&opening.concat()).unwrap();
     read_until(&mut socket, b"link");
     socket

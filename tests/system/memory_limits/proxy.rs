@@ -58,7 +58,7 @@ async fn every_grpc_consumer_that_reads_gets_a_large_message() {
 
     store(&cluster.broker(0), "t", LARGE);
     let mut unserved = 0;
-    while let Some(result) = tokio::time::timeout(PATIENCE, consumers.join_next()).await.unwrap() {
+    while let Some(result) = tokio::time::timeout(LOAD_TIMEOUT, consumers.join_next()).await.unwrap() {
         unserved += usize::from(!matches!(result, Ok(Ok(LARGE))));
     }
 
