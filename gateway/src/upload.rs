@@ -84,8 +84,9 @@ impl Upload {
         Err(ResponseError::new(Code::TooManyRequests, message))
     }
 
-    /// Returns the claim, for the time until the message is stored.
-    pub fn finish(self) -> Claim {
+    /// Returns the claim for the complete message of `bytes`, for the time until it is stored.
+    pub fn finish(mut self, bytes: usize) -> Claim {
+        self.claim.shrink_to(bytes);
         self.claim
     }
 

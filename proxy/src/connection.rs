@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::budget::{Budget, Permit};
 use crate::clients::Client;
 use crate::error::Result;
+use crate::handshake::StallCheck;
 use crate::state::Proxy;
 
 /// The unread rejections that a connection may have even while the proxy has too many.
@@ -26,9 +27,10 @@ pub struct Connection {
     pub proxy: Arc<Proxy>,
     pub origin: Origin,
     pub slot: Arc<Slot>,
-    /// Triggered when the peer keeps calling without reading the rejections, or others wait for what it does not read.
+    /// Triggered when the peer keeps calling without reading the rejections, or has stalled while others wait for memory.
     pub overflowed: Shutdown,
     pub claimant: Arc<Claimant>,
+    pub has_stalled: StallCheck,
     rejections: Arc<Budget>,
     /// Triggered when the connection has closed or is about to.
     pub closing: Shutdown,
@@ -56,11 +58,12 @@ pub enum End {
 }
 
 impl Connection {
-    pub fn new(proxy: Arc<Proxy>, origin: Origin, slot: Arc<Slot>) -> Connection {
+    pub fn new(proxy: Arc<Proxy>, origin: Origin, slot: Arc<Slot>, has_stalled: StallCheck) -> Connection {
         Connection {
             slot,
             overflowed: Shutdown::new(),
             claimant: proxy.deliveries.claimant(Caller::Address(origin.source)),
+            has_stalled,
             rejections: proxy.rejections.child("unread rejections", usize::MAX),
             proxy,
             origin,

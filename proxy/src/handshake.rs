@@ -6,6 +6,7 @@ use std::sync::Arc;
 use daemon::tls::{Acceptor, Kind, Mode, Port, Tls};
 use frontend::origin::{LoadBalancers, Origin};
 use frontend::slots::Slot;
+use remoting::tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -19,6 +20,9 @@ const TLS_HANDSHAKE: u8 = 0x16;
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
+/// See [`Socket::stall_check`].
+pub type StallCheck = Box<dyn Fn() -> bool + Send + Sync>;
+
 pub struct Handshake {
     pub acceptor: Acceptor,
     /// Serves TLS clients while TLS is not configured. Most SDKs use TLS by default and accept any certificate.
@@ -30,6 +34,7 @@ pub struct Accepted {
     pub stream: Box<dyn Stream>,
     pub kind: Kind,
     pub origin: Origin,
+    pub has_stalled: StallCheck,
 }
 
 impl Handshake {
@@ -58,12 +63,15 @@ impl Handshake {
         if origin.first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {
             // A self-signed certificate authenticates nothing, so the connection counts as plain and is closed when TLS
             // is enforced.
-            remoting::tls::buffers::bound(&socket);
+            let socket = Socket::from(socket);
+            socket.bound_client();
+            let has_stalled = Box::new(socket.stall_check());
             let stream = Box::new(self.self_signed.accept(socket).await?);
-            return Ok(Accepted { stream, kind: Kind::Plain, origin });
+            return Ok(Accepted { stream, kind: Kind::Plain, origin, has_stalled });
         }
         let socket = self.acceptor.admit(socket, origin.first).await.map_err(io::Error::other)?;
         socket.bound_client();
-        Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), origin })
+        let has_stalled = Box::new(socket.stall_check());
+        Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), origin, has_stalled })
     }
 }

@@ -55,14 +55,14 @@ async fn handle_connection(socket: TcpStream, slot: Arc<Slot>, proxy: Arc<Proxy>
 }
 
 async fn drive(
-    Accepted { stream, kind, origin }: Accepted,
+    Accepted { stream, kind, origin, has_stalled }: Accepted,
     slot: Arc<Slot>,
     login_deadline: Instant,
     proxy: &Arc<Proxy>,
     handshake: &Handshake,
 ) {
     let config = &proxy.config;
-    let connection = Arc::new(Connection::new(proxy.clone(), origin, slot));
+    let connection = Arc::new(Connection::new(proxy.clone(), origin, slot, has_stalled));
     let calls = &connection.calls;
     let service = service_fn(|request| {
         calls.fetch_add(1, Relaxed);

@@ -192,6 +192,29 @@ async fn cold_pulls_overlap_and_a_send_overtakes_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn pulls_that_are_queued_for_the_disk_hold_no_memory_for_their_responses() {
+    const PULLS: usize = 600;
+    let site = Site::hot().await;
+    let large = "x".repeat(100_000);
+
+    // The first of these leaves the tail cache, while the index that tells its size stays in memory.
+    (0..25).for_each(|_| site.store("Other", &large, ""));
+    site.server.store.flush_now();
+    site.disk.begin(Fault::ColdReads);
+    let _hold = site.disk.hold_reads();
+
+    let mut behind = site.server.connect().await;
+    for _ in 0..PULLS {
+        behind.queue(RequestCode::PULL_MESSAGE, &pull_fields("Other", "0", "*", LONG_MS), b"", false);
+    }
+    assert_eq!(behind.put("T", "m100", "").await.code, ResponseCode::SUCCESS);
+
+    site.store("Other", &large, "");
+    let mut current = site.server.connect().await;
+    assert_eq!(current.pull("Other", "25", "*", "0").await.code, ResponseCode::SUCCESS);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn many_cold_pulls_share_a_bounded_number_of_threads() {
     let site = Site::cold().await;
     let hold = site.disk.hold_reads();

@@ -16,6 +16,7 @@ mod golden;
 mod growth;
 mod hostile;
 mod java_master;
+mod large_responses;
 mod lite;
 mod live_file;
 mod lost_master;

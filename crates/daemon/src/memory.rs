@@ -26,11 +26,13 @@ pub fn bytes(budget: &Budget) -> usize {
 /// Makes the kernel's buffers for later connections follow the limit.
 pub(crate) fn bound_sockets() {
     let limit = available();
+    let unless_ample = |budget: &Budget| (budget.of(limit) < budget.max()).then(|| bytes(budget));
 
     set_bounds(Bounds {
         send_queue: SEND_QUEUE.of(limit) as u32,
         send_queues: SEND_QUEUES.of(limit),
-        receive_buffer: (RECEIVE_BUFFER.of(limit) < RECEIVE_BUFFER.max()).then(|| bytes(&RECEIVE_BUFFER)),
+        client_receive_buffer: unless_ample(&CLIENT_RECEIVE_BUFFER),
+        broker_receive_buffer: unless_ample(&BROKER_RECEIVE_BUFFER),
     });
 }
 

@@ -18,6 +18,9 @@ pub const FLAG_ONEWAY: i32 = 2;
 pub const FLAG_ACCEPTS_PARTS: i32 = 1 << 8;
 /// Bit 9 of a response's `flag`, a Gantry extension: the body continues in the next frame.
 pub const FLAG_PART: i32 = 1 << 9;
+/// Bit 10 of a request's `flag`, a Gantry extension: the sender is a server that stops reading this connection while it
+/// waits for memory.
+pub const FLAG_MAY_PAUSE: i32 = 1 << 10;
 /// The version ordinal that Gantry servers report: V5_3_3. Releases have odd ordinals.
 pub const VERSION: i32 = 479;
 /// The version ordinal of RocketMQ 5.0.0.

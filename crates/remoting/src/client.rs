@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, MAX_FRAME};
-use protocol::header::{FLAG_ACCEPTS_PARTS, FLAG_PART, Serialization};
+use protocol::header::{FLAG_ACCEPTS_PARTS, FLAG_MAY_PAUSE, FLAG_PART, Serialization};
 use protocol::requests::EncodeExt;
 use protocol::signature::{self, Signer};
 use rustix::net::sockopt::set_socket_linger;
@@ -251,7 +251,8 @@ impl Client {
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
         let opaque = self.inner.next_opaque.fetch_add(1, Ordering::Relaxed);
         let (tx, rx) = oneshot::channel();
-        let head = CommandHead { flag: FLAG_ACCEPTS_PARTS, ..CommandHead::request(encoding, code.0, opaque) };
+        let mut head = self.head(encoding, code, opaque);
+        head.flag |= FLAG_ACCEPTS_PARTS;
         let queued =
             self.queue(&head, ext, body, Some(tx)).map(|()| CallGuard { client: self.clone(), opaque });
         async move {
@@ -268,8 +269,13 @@ impl Client {
     /// Sends a one-way request, which gets no response.
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
         let opaque = self.inner.next_opaque.fetch_add(1, Ordering::Relaxed);
-        let head = |encoding| CommandHead::request(encoding, code.0, opaque).oneway();
+        let head = |encoding| self.head(encoding, code, opaque).oneway();
         self.signed(code, ext, body, |encoding, ext| self.queue(&head(encoding), ext, body, None))
+    }
+
+    fn head(&self, encoding: Serialization, code: RequestCode, opaque: i32) -> CommandHead<'static> {
+        let flag = if self.inner.options.claimant.is_some() { FLAG_MAY_PAUSE } else { 0 };
+        CommandHead { flag, ..CommandHead::request(encoding, code.0, opaque) }
     }
 
     /// Signs the request and picks a header encoding that Java can read: a binary header has only 16 bits for the code.

@@ -88,6 +88,12 @@ pub trait Session: Send {
         None
     }
 
+    /// Returns whether to believe a frame with [`protocol::header::FLAG_MAY_PAUSE`]. The peer then never counts as
+    /// stalled, and only the write timeout applies. Called only for a few frames per minute.
+    fn may_pause(&self, _frame: &FrameView<'_>) -> bool {
+        false
+    }
+
     /// Handles one frame.
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>);
 
@@ -230,7 +236,7 @@ pub(crate) async fn run(
     let mut c = Connection {
         stream,
         mailbox: peer.mailbox.clone(),
-        input: ReadBuffer::new(shared.clone(), peer.mailbox.clone()),
+        input: ReadBuffer::new(shared.clone(), peer.mailbox.clone(), peer.mailbox.claimant().clone()),
         out: Vec::new(),
         fairness: Fairness::new(Handle::current().metrics().num_workers()),
         shared,
@@ -442,7 +448,7 @@ impl Connection {
             }
             let mut is_rejected = false;
             let (used, more) = self.input.each_frame(|frame| {
-                if self.open.inspects_frames() && !self.open.admit(&session.0, &frame) {
+                if self.open.inspects_frames() && !self.open.admit(&session.0, &frame, &self.stream) {
                     is_rejected = true;
                     return false;
                 }
@@ -600,7 +606,7 @@ impl Connection {
     }
 
     /// Waits until the socket is writable, at most until an eviction, the write timeout or the shutdown deadline. A
-    /// peer that reads nothing gets less time while others wait for its memory.
+    /// client that reads nothing gets less time while others wait for its memory.
     async fn writable(&mut self) -> Result<(), CloseReason> {
         let (shutdown, stopping) = (&mut self.shutdown, &mut self.stopping);
         let stopped = async {
@@ -612,7 +618,7 @@ impl Connection {
         let stalled = async {
             sleep(STALL_TIMEOUT).await;
             let has_stalled = self.stream.stall_check();
-            while !(self.mailbox.claimant().blocks_others() && has_stalled()) {
+            while !(self.stream.is_client() && self.mailbox.blocks_others() && has_stalled()) {
                 sleep(STALL_CHECK_INTERVAL).await;
             }
         };

@@ -85,6 +85,8 @@ pub struct Stats {
     pub(crate) ledgers: [Mutex<Ledger>; 2],
     /// The half of `maxBufferedBytes` that large frames and responses wait for.
     transfers: OnceLock<Arc<Transfers>>,
+    /// The quarter of `maxBufferedBytes` for large responses that arrive from other servers.
+    upstream_transfers: OnceLock<Arc<Transfers>>,
     /// The admission state: pending connections and the number of admitted ones.
     pub(crate) slots: Mutex<Slots>,
     /// When a connection was last refused, and the rate limiter for logging that.
@@ -95,6 +97,11 @@ impl Stats {
     pub(crate) fn transfers(&self, limits: &Limits) -> &Arc<Transfers> {
         self.transfers
             .get_or_init(|| Transfers::new(limits.max_buffered_bytes / 2, self.buffered_bytes.clone()))
+    }
+
+    pub(crate) fn upstream_transfers(&self, limits: &Limits) -> &Arc<Transfers> {
+        self.upstream_transfers
+            .get_or_init(|| Transfers::new(limits.max_buffered_bytes / 4, self.buffered_bytes.clone()))
     }
 
     /// Returns when a connection was last closed because there were too many.

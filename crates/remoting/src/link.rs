@@ -67,7 +67,11 @@ impl Link {
         socket.bound_buffers();
         Ok(Link {
             socket,
-            input: ReadBuffer::new(buffers.0.clone(), owner.mailbox.clone()),
+            input: ReadBuffer::new(
+                buffers.0.clone(),
+                owner.mailbox.clone(),
+                owner.mailbox.upstream_claimant().clone(),
+            ),
             may_have_input: true,
             unsent: Vec::new(),
             reserved: None,

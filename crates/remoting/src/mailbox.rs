@@ -29,6 +29,7 @@ pub struct Mailbox {
     /// `None` for a mailbox that belongs to no server's connection.
     account: Option<Account>,
     claimant: Arc<Claimant>,
+    upstream_claimant: Arc<Claimant>,
     /// See [`Mailbox::cover`].
     covers: Mutex<Vec<Claim>>,
     has_covers: AtomicBool,
@@ -36,7 +37,8 @@ pub struct Mailbox {
 
 impl Default for Mailbox {
     fn default() -> Mailbox {
-        Mailbox::with(None, Transfers::new(usize::MAX, Arc::default()).claimant(Caller::Member))
+        let unlimited = Transfers::new(usize::MAX, Arc::default()).claimant(Caller::Member);
+        Mailbox::with(None, unlimited.clone(), unlimited)
     }
 }
 
@@ -57,16 +59,17 @@ impl Mailbox {
     pub(crate) fn new(stats: Arc<Stats>, limits: &Limits, caller: Caller) -> Arc<Mailbox> {
         let Limits { max_buffered_bytes, max_split_bytes, .. } = *limits;
         let claimant = stats.transfers(limits).claimant(caller.clone());
+        let upstream_claimant = stats.upstream_transfers(limits).claimant(caller.clone());
 
         Arc::new_cyclic(|mailbox| {
             let caller = Mutex::new(caller);
             let account =
                 Account { stats, max_buffered_bytes, max_split_bytes, caller, mailbox: mailbox.clone() };
-            Mailbox::with(Some(account), claimant)
+            Mailbox::with(Some(account), claimant, upstream_claimant)
         })
     }
 
-    fn with(account: Option<Account>, claimant: Arc<Claimant>) -> Mailbox {
+    fn with(account: Option<Account>, claimant: Arc<Claimant>, upstream_claimant: Arc<Claimant>) -> Mailbox {
         Mailbox {
             inner: Mutex::default(),
             notify: Notify::new(),
@@ -76,6 +79,7 @@ impl Mailbox {
             evicted: AtomicBool::new(false),
             account,
             claimant,
+            upstream_claimant,
             covers: Mutex::default(),
             has_covers: AtomicBool::new(false),
         }
@@ -145,6 +149,17 @@ impl Mailbox {
         &self.claimant
     }
 
+    /// Returns the connection's access to the memory for large responses that it passes on from another server. That
+    /// memory is separate, because a request may hold its claim until such a response has been read.
+    pub fn upstream_claimant(&self) -> &Arc<Claimant> {
+        &self.upstream_claimant
+    }
+
+    /// Returns whether the connection holds memory of either kind while others wait for it.
+    pub(crate) fn blocks_others(&self) -> bool {
+        self.claimant.blocks_others() || self.upstream_claimant.blocks_others()
+    }
+
     /// Keeps a granted claim until the connection has handled the current event and written its output. Called by the
     /// task that runs the connection.
     pub fn cover(&self, claim: Claim) {
@@ -202,6 +217,7 @@ impl Mailbox {
     /// Sets the caller that further reservations belong to.
     pub(crate) fn set_caller(&self, caller: &Caller) {
         self.claimant.set_caller(caller);
+        self.upstream_claimant.set_caller(caller);
         if let Some(account) = &self.account {
             account.caller.lock().clone_from(caller);
         }

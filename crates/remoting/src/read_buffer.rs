@@ -14,7 +14,7 @@ use crate::connection::CloseReason;
 use crate::mailbox::Mailbox;
 use crate::memory::{Pool, Reservation};
 use crate::server::Shared;
-use crate::transfers::{Claim, MAX_SMALL_BYTES, MIN_PROGRESS_BYTES};
+use crate::transfers::{Claim, Claimant, MAX_SMALL_BYTES, MIN_PROGRESS_BYTES};
 
 /// Bytes that were read from a connection and not handled yet.
 pub(crate) struct ReadBuffer {
@@ -32,6 +32,7 @@ pub(crate) struct ReadBuffer {
     pub frame_started: Option<Instant>,
     shared: Arc<Shared>,
     mailbox: Arc<Mailbox>,
+    claimant: Arc<Claimant>,
 }
 
 /// An incomplete frame that needs a claim.
@@ -45,7 +46,7 @@ struct LargeFrame {
 }
 
 impl ReadBuffer {
-    pub fn new(shared: Arc<Shared>, mailbox: Arc<Mailbox>) -> ReadBuffer {
+    pub fn new(shared: Arc<Shared>, mailbox: Arc<Mailbox>, claimant: Arc<Claimant>) -> ReadBuffer {
         ReadBuffer {
             buffer: Vec::new(),
             decoder: Decoder::default(),
@@ -57,6 +58,7 @@ impl ReadBuffer {
             frame_started: None,
             shared,
             mailbox,
+            claimant,
         }
     }
 
@@ -84,7 +86,7 @@ impl ReadBuffer {
         }
 
         let mut space = &mut self.buffer[self.filled..];
-        if self.mailbox.claimant().is_contended() && self.large.is_none() {
+        if self.claimant.is_contended() && self.large.is_none() {
             // The frame may have to wait, and would keep whatever was read of it.
             let bytes = space.len().min(MIN_PROGRESS_BYTES);
             space = &mut space[..bytes];
@@ -152,7 +154,7 @@ impl ReadBuffer {
 
         let now = Instant::now();
         let large = self.large.get_or_insert_with(|| {
-            let claim = self.mailbox.claimant().claim(bytes);
+            let claim = self.claimant.claim(bytes);
             Box::new(LargeFrame { claim, has_buffer: false, progress: self.filled, progressed_at: now })
         });
         if large.has_buffer {

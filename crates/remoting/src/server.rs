@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use protocol::frame::FrameView;
-use tls::{Acceptor, Kind, Reason};
+use protocol::header::FLAG_MAY_PAUSE;
+use tls::{Acceptor, Kind, Reason, Socket};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{Id, JoinSet};
 use tracing::{debug, info, warn};
@@ -350,7 +351,10 @@ impl ConnectionGuard {
     /// Identifies the caller and takes a slot, unless that is done. Returns whether the frame should be served.
     #[cold]
     #[inline(never)]
-    pub fn admit(&mut self, session: &impl Session, frame: &FrameView<'_>) -> bool {
+    pub fn admit(&mut self, session: &impl Session, frame: &FrameView<'_>, stream: &Socket) -> bool {
+        if frame.header.flag & FLAG_MAY_PAUSE != 0 && stream.is_client() && session.may_pause(frame) {
+            stream.allow_pauses();
+        }
         if matches!(self.caller, Caller::Address(_))
             && let Some(caller) = session.identify(frame)
         {

@@ -27,8 +27,8 @@ pub const MAX_SMALL_BYTES: usize = 64 << 10;
 /// How much of a large frame must have arrived before it gets a claim, and how much a peer must send within
 /// [`STALL_TIMEOUT`] to keep that claim. Otherwise announcing a length would cost the peer nothing.
 pub const MIN_PROGRESS_BYTES: usize = 16 << 10;
-/// The least that an [`Allowance`] claims. It is the usual limit of a pull, whose response may grow while it waits.
-const MIN_ALLOWANCE_BYTES: usize = 256 << 10;
+/// The least to claim for a response. It is the usual limit of a pull, whose response may grow while it waits.
+pub const MIN_ALLOWANCE_BYTES: usize = 256 << 10;
 
 /// The memory of one server or port.
 pub struct Transfers {
@@ -56,6 +56,8 @@ pub struct Claim {
     place: Option<u64>,
     /// Whether it counts as held by its connection.
     is_attached: bool,
+    /// Whether a check has found it waiting.
+    has_waited: bool,
 }
 
 /// The claim of one response, which may take several attempts. The default has no limit.
@@ -93,7 +95,7 @@ enum Turn {
 
 fn decide_turn(limit: usize, granted: &Shares<Caller>, caller: &Caller, bytes: usize) -> Turn {
     let held = granted.held(caller);
-    let share = || (*caller != Caller::Member).then_some(held).filter(|held| *held > 0);
+    let share = || (held > 0).then_some(held);
 
     if granted.used() == 0 || shares::decide(limit, granted.used(), share, bytes).is_ok() {
         Turn::Grant
@@ -191,7 +193,7 @@ impl Claimant {
             }
             Some(state.join(&caller, Waiting { claimant: self.clone(), bytes, waker: None }))
         });
-        Claim { claimant: self.clone(), caller, bytes, place, is_attached: true }
+        Claim { claimant: self.clone(), caller, bytes, place, is_attached: true, has_waited: false }
     }
 
     /// Returns an allowance that has claimed nothing yet.
@@ -247,6 +249,20 @@ impl Claim {
         self
     }
 
+    /// Releases what a granted claim has above `bytes`.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        if bytes < self.bytes && self.is_granted() {
+            self.claimant.transfers.update(|state| self.release(state, self.bytes - bytes));
+            self.bytes = bytes;
+        }
+    }
+
+    fn release(&self, state: &mut State, bytes: usize) {
+        state.granted.remove(&self.caller, bytes);
+        self.claimant.held.fetch_sub(if self.is_attached { bytes } else { 0 }, Relaxed);
+        self.claimant.transfers.gauge.fetch_sub(bytes, Relaxed);
+    }
+
     fn check(&mut self, waker: Option<&Waker>) -> bool {
         let Some(place) = self.place else { return true };
         let mut state = self.claimant.transfers.state.lock();
@@ -258,20 +274,17 @@ impl Claim {
         // Dropping a waker can drop a mailbox with its claims, so that happens after the lock is released.
         let _replaced = waker.map(|waker| waiting.waker.replace(waker.clone()));
         drop(state);
+        self.has_waited = true;
         false
     }
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        let Claimant { transfers, held, .. } = &*self.claimant;
-
-        transfers.update(|state| {
+        self.claimant.transfers.update(|state| {
             let waiting = self.place.and_then(|place| state.leave(&self.caller, place));
             if waiting.is_none() {
-                state.granted.remove(&self.caller, self.bytes);
-                held.fetch_sub(if self.is_attached { self.bytes } else { 0 }, Relaxed);
-                transfers.gauge.fetch_sub(self.bytes, Relaxed);
+                self.release(state, self.bytes);
             }
             waiting
         });
@@ -304,6 +317,11 @@ impl Allowance {
     #[inline]
     pub fn take_granted(&mut self) -> Option<Claim> {
         self.claim.get_mut().take_if(|claim| claim.place.is_none())
+    }
+
+    /// Releases a claim that was granted at once. One that had to wait stays, or its request might never finish.
+    pub fn release_unless_awaited(&mut self) {
+        self.claim.get_mut().take_if(|claim| !claim.has_waited);
     }
 
     /// Releases the memory, or the place in the line.
@@ -348,6 +366,28 @@ mod tests {
 
         assert_eq!(granted(own.each_mut()), [true, true, true, true, false]);
         assert!(claim(&memory, "b", 20).is_granted());
+    }
+
+    #[test]
+    fn the_servers_of_the_cluster_leave_room_too() {
+        let memory = memory(100);
+        let mut own = [(); 5].map(|()| memory.claimant(Caller::Member).claim(20));
+
+        assert_eq!(granted(own.each_mut()), [true, true, true, true, false]);
+        assert!(claim(&memory, "a", 20).is_granted());
+    }
+
+    #[test]
+    fn a_claim_that_shrinks_makes_room() {
+        let memory = memory(100);
+        let mut first = claim(&memory, "a", 100);
+        let mut second = claim(&memory, "b", 90);
+        assert!(!second.is_granted());
+
+        first.shrink_to(10);
+        assert!(second.is_granted());
+        drop(first);
+        assert_eq!(memory.gauge.load(Relaxed), 90);
     }
 
     #[test]

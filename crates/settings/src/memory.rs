@@ -40,8 +40,11 @@ pub const AMQP_LINKS: Budget = Budget { share: Share(8), bytes: 0..=64 << 20 };
 pub const SEND_QUEUES: Budget = Budget { share: Share(16), bytes: 0..=u64::MAX };
 /// What the kernel holds for one such client. The end of the range is Linux's default.
 pub const SEND_QUEUE: Budget = Budget { share: Share(4096), bytes: 32 << 10..=4 << 20 };
-/// What the kernel holds of one connection that the server does not read. At the end of the range, the kernel decides.
-pub const RECEIVE_BUFFER: Budget = Budget { share: Share(1024), bytes: 128 << 10..=2 << 20 };
+/// What the kernel holds of one client that the server does not read. At the end of the range, the kernel decides: a
+/// fixed size turns off its tuning, and `net.core.rmem_max` usually caps it at 416 KiB, which would slow distant clients.
+pub const CLIENT_RECEIVE_BUFFER: Budget = Budget { share: Share(1024), bytes: 128 << 10..=512 << 10 };
+/// The same for a connection to a broker. Brokers are near, and fill it for every client that does not read.
+pub const BROKER_RECEIVE_BUFFER: Budget = Budget { share: Share(1024), bytes: 128 << 10..=2 << 20 };
 
 /// One part in this many.
 #[derive(Debug, Clone, Copy)]

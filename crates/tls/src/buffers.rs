@@ -21,8 +21,10 @@ pub struct Bounds {
     pub send_queue: u32,
     /// The send queues of all clients. Above it, those that have stalled are reset.
     pub send_queues: u64,
-    /// Received data of one connection. `None` lets the kernel adapt it to the throughput.
-    pub receive_buffer: Option<usize>,
+    /// Received data of one client. `None` lets the kernel adapt it to the throughput.
+    pub client_receive_buffer: Option<usize>,
+    /// The same for a connection to a broker.
+    pub broker_receive_buffer: Option<usize>,
 }
 
 /// Sets the bounds for all later connections of this process. Only the first call has an effect.
@@ -30,15 +32,15 @@ pub fn set_bounds(bounds: Bounds) {
     BOUNDS.get_or_init(|| bounds);
 }
 
-/// Bounds the buffers of a stream. Only needed for one that does not become a [`crate::Socket`].
-pub fn bound(tcp: &TcpStream) {
+/// Bounds the buffers of a stream. `receive_buffer` selects the bound that applies to it.
+pub(crate) fn bound(tcp: &TcpStream, receive_buffer: fn(&Bounds) -> Option<usize>) {
     let Some(bounds) = BOUNDS.get() else { return };
     let socket = SockRef::from(tcp);
 
     // The kernel doubles the size of a receive buffer, to allow for its own overhead.
     let result = socket
         .set_tcp_notsent_lowat(bounds.send_queue)
-        .and_then(|()| bounds.receive_buffer.map_or(Ok(()), |bytes| socket.set_recv_buffer_size(bytes / 2)));
+        .and_then(|()| receive_buffer(bounds).map_or(Ok(()), |bytes| socket.set_recv_buffer_size(bytes / 2)));
     if let Err(e) = result {
         debug!("bound the buffers of a socket: {e}");
     }

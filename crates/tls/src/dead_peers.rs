@@ -80,8 +80,12 @@ impl WatchedStream {
         })
     }
 
-    pub fn mark_as_client(&self) {
-        self.is_client.store(true, Relaxed);
+    pub fn set_client(&self, is_client: bool) {
+        self.is_client.store(is_client, Relaxed);
+    }
+
+    pub fn is_client(&self) -> bool {
+        self.is_client.load(Relaxed)
     }
 
     /// Returns whether the peer has accepted nothing for [`STALL_TIMEOUT`]. That is assumed if the kernel does not tell.
@@ -236,7 +240,7 @@ fn check(
     // Clear this first: a write that the statistics miss then lists the stream again.
     stream.is_listed.store(false, SeqCst);
     let Some(queue) = kernel.send_queue(stream)? else { return Ok(false) };
-    if queue.bytes > 0 && stream.is_client.load(Relaxed) {
+    if queue.bytes > 0 && stream.is_client() {
         backlogs.push(Backlog {
             client: stream.clone(),
             bytes: queue.bytes.into(),

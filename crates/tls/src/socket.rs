@@ -44,23 +44,34 @@ impl Socket {
         self.tcp.shorten_timeout();
     }
 
-    /// Bounds the kernel's buffers of a connection that exists once per client; see [`crate::buffers`].
+    /// Bounds the kernel's buffers of a connection to a broker whose reading may pause; see [`crate::buffers`].
     pub fn bound_buffers(&self) {
-        buffers::bound(&self.tcp);
+        buffers::bound(&self.tcp, |bounds| bounds.broker_receive_buffer);
     }
 
-    /// Like [`Socket::bound_buffers`], and lets the connection be reset if its client does not read.
+    /// Bounds the kernel's buffers of an accepted connection, and lets it be reset if its client does not read.
     pub fn bound_client(&self) {
-        self.bound_buffers();
-        self.tcp.mark_as_client();
+        buffers::bound(&self.tcp, |bounds| bounds.client_receive_buffer);
+        self.tcp.set_client(true);
+    }
+
+    /// Treats the peer as a server that pauses on purpose, so it is not reset for that.
+    pub fn allow_pauses(&self) {
+        self.tcp.set_client(false);
+    }
+
+    /// Returns whether [`Socket::bound_client`] was called, and [`Socket::allow_pauses`] was not.
+    pub fn is_client(&self) -> bool {
+        self.tcp.is_client()
     }
 
     /// Returns a function that tells whether the peer has accepted nothing for [`buffers::STALL_TIMEOUT`]. A blocked write
     /// does not prove that, because the kernel accepts more only when much of its buffer is free. Each call costs several
     /// system calls.
     pub fn stall_check(&self) -> impl Fn() -> bool + use<> {
-        let tcp = self.tcp.clone();
-        move || tcp.has_stalled()
+        // The function must not keep the connection open.
+        let tcp = Arc::downgrade(&self.tcp);
+        move || tcp.upgrade().is_some_and(|tcp| tcp.has_stalled())
     }
 
     /// Returns how the connection is protected.

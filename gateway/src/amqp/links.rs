@@ -317,7 +317,7 @@ impl Links {
         } else {
             let mut pending = pending?;
             if pending.size() > MAX_SMALL_BYTES {
-                pending.claim = self.upload.take().map(|upload| upload.finish());
+                pending.claim = self.upload.take().map(|upload| upload.finish(pending.size()));
             }
             self.sending_bytes += pending.size();
             let _ = self.pending_sends.send((delivery, pending));

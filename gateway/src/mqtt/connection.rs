@@ -272,7 +272,7 @@ impl<'a> Connection<'a> {
             let (packet, size) = (frame.decode(self.session.encoder.is_v5)?, frame.size);
             self.stream.consume(size);
             self.last_activity = Instant::now();
-            self.inbound.claim = self.upload.take().map(|upload| upload.finish());
+            self.inbound.claim = self.upload.take().map(|upload| upload.finish(size));
             self.on_packet(packet, size)?;
             self.inbound.claim = None;
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
-use protocol::header::Serialization;
+use protocol::header::{FLAG_MAY_PAUSE, Serialization};
 use protocol::polls::Poll;
 use protocol::requests::{NoFields, RelayedFor};
 use protocol::signature;
@@ -203,7 +203,10 @@ async fn introduce(port: &RemotingPort, client: &Peer, addr: &str) -> Result<Lin
         .await
         .map_err(|error| Outage::Unreachable(error.to_string()))?;
 
-    let head = CommandHead::request(Serialization::Json, RequestCode::RELAYED_FOR.0, 0);
+    let head = CommandHead {
+        flag: FLAG_MAY_PAUSE,
+        ..CommandHead::request(Serialization::Json, RequestCode::RELAYED_FOR.0, 0)
+    };
     let fields = RelayedFor {
         client: client.addr.to_string().into(),
         source: client.source(&port.limits.proxy_protocol_from).to_string().into(),

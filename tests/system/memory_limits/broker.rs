@@ -157,13 +157,7 @@ fn a_slave_forwards_a_large_message_to_every_consumer() {
 
     store(&group.broker(master).addr(), TOPIC, LARGE);
     let queue = Queue { addr: &slave.addr(), broker: "", topic: TOPIC };
-    let unserved = count_failures(queue.pulling(80, 0), |mut consumer| {
-        // The master may give up on a connection that waits at the slave. The consumer then gets an empty response.
-        while consumer.receive().unwrap().1.body.len() < LARGE {
-            queue.pull(&mut consumer, 0).unwrap();
-        }
-        true
-    });
+    let unserved = count_unserved(queue.pulling(80, 0), LARGE);
 
     cgroup.assert_within_limit("80 forwarded pulls");
     assert_eq!(unserved, 0);

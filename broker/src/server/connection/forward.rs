@@ -79,7 +79,7 @@ impl Forwarder {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
             on_request: Some(replies::master_request_handler(broker.clone(), peer)),
-            claimant: Some(peer.mailbox.claimant().clone()),
+            claimant: Some(peer.mailbox.upstream_claimant().clone()),
             ..broker.client_options()
         };
         Some(Box::new(Forwarder {

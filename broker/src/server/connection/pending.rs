@@ -484,9 +484,9 @@ impl PendingResponses {
             Polled::Waiting => {
                 if let Some(claim) = waiter.memory.waiting() {
                     let handle = WakeHandle::new(self.peer.id, id, self.peer.mailbox.clone());
-                    let waker = Waker::from(Arc::new(handle));
-                    if claim.poll(&waker).is_ready() {
-                        waker.wake();
+                    if claim.poll(&Waker::from(Arc::new(handle))).is_ready() {
+                        self.unregister(&mut waiter, id);
+                        return self.suspend(waiter, out);
                     }
                 }
                 self.deadlines.insert((waiter.due(), id));

@@ -385,6 +385,11 @@ impl Session for BrokerSession {
         self.broker.access.caller(self.peer.socket_ip, frame)
     }
 
+    fn may_pause(&self, frame: &FrameView<'_>) -> bool {
+        self.broker.access.authorizer.mode() != Mode::Enforce
+            || auth::is_inner(&self.broker, &self.peer, frame)
+    }
+
     fn classify(&self, frame: &FrameView<'_>) -> PeerClass {
         let is_member = self.peer.tls.may_act_as_member()
             && self.broker.access.is_from_member(self.peer.socket_ip, frame);

@@ -71,7 +71,9 @@ impl Member {
         store.start().unwrap();
         let (stop, stopped) = watch::channel(false);
         let (service, stats) = (Arc::new(BrokerService(broker.clone())), Arc::<Stats>::default());
-        let clients = remoting::serve(clients, service, Limits::default(), stats.clone(), stopped);
+        let limits =
+            Limits { max_buffered_bytes: broker.config.limits().max_buffered_bytes, ..Limits::default() };
+        let clients = remoting::serve(clients, service, limits, stats.clone(), stopped);
         let (stop_role, role_stopped) = watch::channel(false);
         let role = tokio::spawn(role::transition::run(
             broker.role_context.clone(),

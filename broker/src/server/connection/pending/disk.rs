@@ -88,7 +88,10 @@ impl DiskJob {
 impl PendingResponses {
     /// Queues a request that is not registered anywhere. Unless a pull `may_wait`, it gets a response from this attempt.
     #[cold]
-    pub(super) fn wait_for_disk(&mut self, waiter: Waiter, need: DiskNeed, may_wait: bool) {
+    pub(super) fn wait_for_disk(&mut self, mut waiter: Waiter, need: DiskNeed, may_wait: bool) {
+        // The queue can be long, and the attempt in the pool claims again.
+        waiter.memory.release_unless_awaited();
+
         let allowed = Allowed { block: true, ..self.allowed(&waiter, may_wait) };
         let job = DiskJob { broker: self.broker.clone(), waiter, allowed, result: Attempt::NotRun };
 
