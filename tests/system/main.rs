@@ -9,6 +9,7 @@ mod delivery;
 mod failover;
 mod frontends;
 mod large_lists;
+mod large_messages;
 mod memory_limits;
 mod migrate;
 mod mqtt;

@@ -2,8 +2,8 @@
 //! killed, or cost a client that reads its connection.
 
 mod broker;
-mod gateway;
-mod proxy;
+pub mod gateway;
+pub mod proxy;
 mod relay;
 
 use std::io;
@@ -15,9 +15,9 @@ use protocol::requests::Fields;
 use tests::connection::Connection;
 use tests::ledger::send;
 
-const MIB: usize = 1 << 20;
+pub const MIB: usize = 1 << 20;
 /// Just below `maxMessageSize`.
-const LARGE: usize = 4 * MIB - 1024;
+pub const LARGE: usize = 4 * MIB - 1024;
 const BROKER_LIMIT: u64 = 256 << 20;
 const FRONTEND_LIMIT: u64 = 128 << 20;
 /// Clients take turns, so the last one waits for all others.
@@ -29,19 +29,19 @@ const STALLED_HOST: [u8; 4] = [127, 0, 0, 7];
 
 /// Where remoting clients connect, and what they read.
 #[derive(Clone, Copy)]
-struct Queue<'a> {
-    addr: &'a str,
-    broker: &'a str,
-    topic: &'a str,
+pub struct Queue<'a> {
+    pub addr: &'a str,
+    pub broker: &'a str,
+    pub topic: &'a str,
 }
 
 impl Queue<'_> {
-    fn connect(self) -> Connection {
+    pub fn connect(self) -> Connection {
         Connection::connect(self.addr).unwrap().with_timeout(LOAD_TIMEOUT).unwrap()
     }
 
     /// Sends a pull that waits for a message.
-    fn pull(self, connection: &mut Connection, offset: usize) -> io::Result<i32> {
+    pub fn pull(self, connection: &mut Connection, offset: usize) -> io::Result<i32> {
         let fields = [
             ("bname", self.broker),
             ("consumerGroup", "G"),
@@ -79,7 +79,7 @@ impl Queue<'_> {
     }
 }
 
-fn store(broker: &str, topic: &str, bytes: usize) {
+pub fn store(broker: &str, topic: &str, bytes: usize) {
     let mut producer = Queue { addr: broker, broker: "", topic }.connect();
     let response = send(&mut producer, topic, 0, 0, bytes).unwrap();
     assert_eq!(response.code, ResponseCode::SUCCESS, "{}", response.remark);

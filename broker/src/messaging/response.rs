@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
-use protocol::requests::EncodeExt;
+use protocol::requests::{EncodeExt, PopTooLarge};
 use remoting::Reply;
-use remoting::transfers::Allowance;
+use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use store::RoleGeneration;
 use tokio::sync::Semaphore;
 
@@ -94,7 +94,21 @@ pub trait LongPoll: Send {
     fn on_timeout(self: Box<Self>, memory: &Allowance) -> Result<HandlerResult, ResponseError>;
 }
 
+/// Returns the limit that the field `maxBodyBytes` of a pop sets. A small response is always allowed.
+pub fn max_body_bytes(field: Option<i64>) -> usize {
+    field.map_or(usize::MAX, |bytes| bytes.max(MAX_SMALL_BYTES as i64) as usize)
+}
+
 impl HandlerResult {
+    /// Returns the response to a pop whose next messages have `bytes`, which is above its limit.
+    #[cold]
+    pub fn pop_too_large(bytes: usize) -> HandlerResult {
+        let mut reply =
+            Reply::error(ResponseCode::POLLING_TIMEOUT, "the next messages exceed maxBodyBytes".to_owned());
+        reply.set_ext(PopTooLarge { needed_bytes: bytes as i64 });
+        HandlerResult::Ready(reply)
+    }
+
     /// Returns an empty success response.
     pub fn success() -> HandlerResult {
         HandlerResult::Ready(Reply::default())

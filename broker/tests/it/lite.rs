@@ -2,6 +2,7 @@
 //! expiry.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
 
 use broker::base::clock::now_ms;
 use broker::log::role::TargetRole;
@@ -13,11 +14,16 @@ use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, Lite
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::{self, CommandHead};
+use protocol::header::Serialization;
 use protocol::json::JsonBody;
+use protocol::requests::NoFields;
 use protocol::{message, properties};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::campaign::size;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 
 use crate::consumer_lag::{lags, scrape};
 use crate::support::member::Member;
@@ -673,4 +679,49 @@ async fn a_broker_holds_as_many_lite_topics_as_it_is_set_to() {
     let last = &names[names.len().saturating_sub(100)..];
     c.subscribe(last).await;
     assert_eq!(c.drain().await, last.iter().map(|name| format!("{name} 0 x")).collect::<Vec<_>>().join(", "));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pop_without_a_poll_time_waits_for_memory() {
+    const ALL_MEMORY: usize = 8 << 20;
+    let (_dir, member, mut client) = start(&[("maxBufferedBytes", "16MiB")], &[]).await;
+    client.subscribe(&["a"]).await;
+    client.send(&[("a", &"x".repeat(100_000))]).await;
+
+    let mut request = Vec::new();
+    let head = CommandHead::request(Serialization::Binary, RequestCode::SEND_MESSAGE_V2.0, 1);
+    frame::encode(&mut request, &head, &NoFields, &vec![0; ALL_MEMORY]);
+    let mut producer = TcpStream::connect(member.addr).await.unwrap();
+    producer.write_all(&request[..100_000]).await.unwrap();
+    until("the send has its memory", || member.stats.buffered_bytes.load(Relaxed) >= ALL_MEMORY).await;
+
+    client.begin_pop(&[]).await;
+    client.wire.assert_no_response().await;
+    drop(producer);
+    assert_eq!(client.popped().await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pop_takes_nothing_that_exceeds_its_limit_and_tells_the_size() {
+    let (_dir, _member, mut client) = start(&[], &[]).await;
+    client.subscribe(&["a"]).await;
+    client.send(&[("a", &"x".repeat(100_000))]).await;
+
+    let mut pop = async |max_bytes: &str| {
+        let fields = [
+            ("clientId", client.id),
+            ("consumerGroup", "G"),
+            ("topic", "T"),
+            ("maxMsgNum", "32"),
+            ("invisibleTime", LONG_MS),
+            ("pollTime", LONG_MS),
+            ("maxBodyBytes", max_bytes),
+        ];
+        client.wire.call(RequestCode::POP_LITE_MESSAGE, &fields, b"").await
+    };
+    let first = pop("65536").await;
+    assert_eq!((first.code, first.body.len()), (ResponseCode::POLLING_TIMEOUT, 0));
+
+    let second = pop(first.field("neededBytes")).await;
+    assert_eq!((popped(&second).len(), second.field("orderCountInfo")), (1, "0"));
 }

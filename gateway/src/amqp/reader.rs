@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use frontend::budget::Budget;
-use frontend::cluster::server::{Request, numeric_field};
+use frontend::cluster::server::{Request, needed_bytes, numeric_field};
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::in_flight::InFlightMessage;
@@ -46,7 +46,7 @@ const SUBSCRIPTION_LONG_POLL: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Pause after a pull has found only other destinations' messages, so that a busy topic does not cause a busy loop.
 const SKIP_DELAY: Duration = Duration::from_millis(5);
-/// How often a reader looks for memory after it has given back a large response, and how many times at most.
+/// How often a reader looks for memory for large messages, and how many times at most.
 const MEMORY_CHECKS: (Duration, usize) = (Duration::from_millis(20), 50);
 /// How many records are read again at a time. Each can have `maxMessageSize`.
 const MAX_RELOADS: usize = 4;
@@ -61,6 +61,8 @@ pub struct Reader {
     pub broker: String,
     /// The queue id and next offset of a pull reader; `None` for POP.
     pub position: Option<(i32, i64)>,
+    /// Set if the next messages are large: the memory to reserve before they are fetched.
+    pub needed_bytes: Option<usize>,
 }
 
 impl Reader {
@@ -125,16 +127,30 @@ impl Reader {
         if self.position.is_none() {
             self.refresh_max_retries().await?;
         }
-        let response = self.request(max_messages as i32, Duration::ZERO, holder.name()).await?;
-        if response.body.len() > MAX_SMALL_BYTES && self.gateway.is_half_full() {
-            // All readers may have found memory before the first response arrived. Dropping popped messages releases them.
-            drop((self.messages(&response, holder)?, response));
-            return Ok(self.wait_for_memory().await);
+
+        if self.needed_bytes.is_some() && self.gateway.is_half_full() {
+            let has_memory = self.wait_for_memory().await;
+            // Another gateway may have taken the large messages meanwhile.
+            self.needed_bytes.take_if(|_| !has_memory);
+            return Ok(has_memory);
         }
+        let reserved = self.needed_bytes.take();
+        let _permit = reserved.map(|bytes| self.bytes.force_acquire(bytes));
+        let max_bytes = reserved.unwrap_or(MAX_SMALL_BYTES);
+
+        let response =
+            self.request(max_messages as i32, Duration::ZERO, holder.name(), Some(max_bytes)).await?;
+        // A pull has no limit, but consumes nothing, so it can be repeated.
+        let repeats_pull =
+            self.position.is_some() && response.body.len() > max_bytes && self.gateway.is_half_full();
+        self.needed_bytes = if repeats_pull { Some(response.body.len()) } else { needed_bytes(&response) };
+        if self.needed_bytes.is_some() {
+            return Ok(true);
+        }
+
         let has_more = match response.code {
             ResponseCode::SUCCESS => {
-                self.feed.on_fetched(self.messages(&response, holder)?, wanted.epoch);
-                !response.body.is_empty()
+                self.add_to_feed(&response, wanted.epoch, holder).map(|()| !response.body.is_empty())?
             }
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
@@ -181,7 +197,7 @@ impl Reader {
         Ok(())
     }
 
-    fn messages(&self, response: &Response, holder: &Holder) -> Result<Vec<Message>> {
+    fn add_to_feed(&self, response: &Response, epoch: u64, holder: &Holder) -> Result<()> {
         let Subscription { topic, group, selector, tag, .. } = &self.feed.subscription;
         let broker = Arc::<str>::from(&*self.broker);
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
@@ -221,7 +237,8 @@ impl Reader {
                 guard.settle(Outcome::Accepted);
             }
         }
-        Ok(messages)
+        self.feed.on_fetched(messages, epoch);
+        Ok(())
     }
 
     /// Long-polls until messages may be available.
@@ -231,7 +248,7 @@ impl Reader {
         let time = if is_brief { SUBSCRIPTION_LONG_POLL } else { LONG_POLL };
         while !self.feed.demand.borrow().is_closed {
             let earliest = Instant::now() + RETRY_DELAY;
-            match self.request(1, time, holder).await {
+            match self.request(1, time, holder, None).await {
                 Ok(response)
                     if response.code == ResponseCode::PULL_RETRY_IMMEDIATELY
                         && self.feed.subscription.tag.is_some() =>
@@ -263,7 +280,13 @@ impl Reader {
     }
 
     /// Sends a pull or pop. With a nonzero `wait`, it only long-polls and consumes nothing.
-    async fn request(&self, max_messages: i32, wait: Duration, holder: u32) -> Result<Response> {
+    async fn request(
+        &self,
+        max_messages: i32,
+        wait: Duration,
+        holder: u32,
+        max_bytes: Option<usize>,
+    ) -> Result<Response> {
         let (Subscription { topic, group, tag, .. }, config) =
             (&self.feed.subscription, &self.gateway.config);
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
@@ -297,6 +320,7 @@ impl Reader {
             exp: None,
             order: false,
             attempt_id: Some(format!("{HOLDER_PREFIX}{holder}").into()),
+            max_body_bytes: max_bytes.map(|bytes| bytes as i64),
         };
         let code = if wait.is_zero() { RequestCode::POP_MESSAGE } else { RequestCode::NOTIFICATION };
         Ok(master.call(Request::new(code, &pop).charged_to(self.bytes.caller()), deadline).await?)

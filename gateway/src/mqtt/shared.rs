@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use frontend::budget::Budget;
 use frontend::cluster::CALL_TIMEOUT;
-use frontend::cluster::server::Request;
+use frontend::cluster::server::{Request, needed_bytes};
 use frontend::error::{Code, ResponseError, Result};
 use frontend::in_flight::InFlightMessage;
 use frontend::now_ms;
@@ -132,7 +132,7 @@ impl Readers {
             let result = if self.mqtt.is_full() {
                 Ok(false)
             } else if is_started {
-                self.pop(&broker, &topic, (self.window - popped).min(POP_MESSAGES)).await
+                self.pop_within_memory(&broker, &topic, (self.window - popped).min(POP_MESSAGES)).await
             } else {
                 self.start(&broker, &topic).await.map(|()| true)
             };
@@ -166,36 +166,54 @@ impl Readers {
         }
     }
 
-    /// Returns whether there were messages.
-    async fn pop(&self, broker: &Arc<str>, topic: &str, max_messages: usize) -> Result<bool> {
+    /// Returns whether to pop again at once. Large messages stay at the broker until their memory is reserved, because
+    /// the pops of many subscriptions can wait for the same one.
+    async fn pop_within_memory(&self, broker: &Arc<str>, topic: &str, max_messages: usize) -> Result<bool> {
+        let mut response = self.pop(broker, topic, max_messages, None).await?;
+        let mut permit = None;
+        while let Some(bytes) = needed_bytes(&response) {
+            drop(permit.take());
+            let Ok(reserved) = self.mqtt.queued.try_acquire(bytes) else { return Ok(false) };
+            permit = Some(reserved);
+            response = self.pop(broker, topic, max_messages, Some(bytes)).await?;
+        }
+
+        match response.code {
+            ResponseCode::SUCCESS => {
+                self.on_popped(broker, topic, &response).map(|()| !response.body.is_empty())
+            }
+            // With a permit, another client of the subscription was faster.
+            ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => Ok(permit.is_some()),
+            _ => Err(ResponseError::from_response(&response)),
+        }
+    }
+
+    /// Pops once. It waits for messages only if it has no bytes `reserved`.
+    async fn pop(
+        &self,
+        broker: &str,
+        topic: &str,
+        max_messages: usize,
+        reserved: Option<usize>,
+    ) -> Result<Response> {
         let pop = PopMessage {
             consumer_group: self.share.group.as_str().into(),
             topic: topic.into(),
             queue_id: -1,
             max_msg_nums: max_messages as i32,
             invisible_time: self.mqtt.gateway.config.amqp_invisible_time.as_millis() as i64,
-            poll_time: LONG_POLL.as_millis() as i64,
+            poll_time: if reserved.is_some() { 0 } else { LONG_POLL.as_millis() as i64 },
             born_time: now_ms(),
             init_mode: POP_FROM_FIRST,
             exp_type: Some(FILTER_TYPE.into()),
             exp: Some(self.filter().into()),
             order: false,
             attempt_id: None,
+            max_body_bytes: Some(reserved.unwrap_or(MAX_SMALL_BYTES) as i64),
         };
         let request = Request::new(RequestCode::POP_MESSAGE, &pop).charged_to(self.bytes.caller());
-        let response = self
-            .mqtt
-            .gateway
-            .cluster
-            .attempt(broker, request, Instant::now() + LONG_POLL + CALL_TIMEOUT)
-            .await?;
-        match response.code {
-            ResponseCode::SUCCESS => {
-                self.on_popped(broker, topic, &response).map(|()| !response.body.is_empty())
-            }
-            ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => Ok(false),
-            _ => Err(ResponseError::from_response(&response)),
-        }
+        let deadline = Instant::now() + LONG_POLL + CALL_TIMEOUT;
+        Ok(self.mqtt.gateway.cluster.attempt(broker, request, deadline).await?)
     }
 
     fn on_popped(&self, broker: &Arc<str>, topic: &str, response: &Response) -> Result<()> {
@@ -203,8 +221,6 @@ impl Readers {
             PopMessageReply::decode(&response.fields()).map_err(ResponseError::internal)?,
             &response.body[..],
         );
-        // Many pops can wait at once, and get the same large message. Dropping it leaves it for a later pop.
-        let lacks_memory = records.len() > MAX_SMALL_BYTES && self.mqtt.is_full();
         while !records.is_empty() {
             let record = record_at(records, 0)?;
             let bytes;
@@ -230,9 +246,6 @@ impl Readers {
                 || record.store_timestamp < self.since_ms(broker)
             {
                 popped.acknowledge();
-                continue;
-            }
-            if lacks_memory {
                 continue;
             }
             let is_repeat = receipt.handle.source != pop::Source::Topic;

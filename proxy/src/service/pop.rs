@@ -1,7 +1,6 @@
 //! One pop of a receive. Converts the messages to deliver, and settles those that no client gets.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use frontend::throttle::Throttle;
 use futures::FutureExt;
@@ -11,14 +10,14 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::properties::{self, names};
 use protocol::requests::{DecodeExt, POP_AFTER_START, PopMessage, PopMessageReply};
 use remoting::Response;
-use remoting::transfers::{Allowance, Claim};
+use remoting::transfers::{Claim, MAX_SMALL_BYTES};
 use tokio::time::{Instant, timeout_at};
 
 use super::group_start::NewGroup;
 use crate::budget::Permit;
 use crate::call::Call;
 use crate::cluster::metadata::Topic;
-use crate::cluster::server::{Failure, Request};
+use crate::cluster::server::{Failure, Request, needed_bytes};
 use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::error::{Code, ResponseError, Result};
 use crate::in_flight::InFlightMessage;
@@ -32,8 +31,6 @@ use crate::watches::Subscription;
 
 /// Maximum total body size of one response, which only decompressed bodies can reach. Further messages are released.
 const MAX_DELIVERY_BYTES: usize = 16 << 20;
-/// How long a pop that already has its memory waits for the messages that it has released.
-const REPEAT_WAIT: Duration = Duration::from_millis(500);
 
 pub struct Pop {
     pub topic_name: String,
@@ -51,6 +48,8 @@ pub struct Pop {
     /// When the receive arrived.
     pub started: Instant,
     pub poll_end: Instant,
+    /// Until when it may wait for memory. Not before `poll_end`.
+    pub memory_end: Instant,
     pub _permits: [Permit; 2],
 }
 
@@ -78,39 +77,27 @@ pub enum Outcome {
     Delivered(Delivery),
     /// None of the messages was for the client. The master may have more.
     Skipped,
+    /// The next messages have stayed at the master, because they need a claim of this size.
+    NeedsMemory(usize),
     Empty,
     Failed(Failure),
 }
 
 impl Pop {
-    /// Pops from the master of a broker group, which waits for messages until `wait_until`.
-    pub async fn attempt(&self, call: &Call, broker: &str, wait_until: Instant) -> Result<Outcome> {
-        let mut memory = call.connection.claimant.allowance();
-        let mut outcome = self.attempt_within(call, broker, wait_until, &mut memory).await?;
-
-        while let Some(claim) = memory.waiting() {
-            if timeout_at(self.poll_end, claim.granted()).await.is_err() {
-                return Ok(Outcome::Empty);
-            }
-            let wait_until = self.poll_end.min(Instant::now() + REPEAT_WAIT);
-            outcome = Box::pin(self.attempt_within(call, broker, wait_until, &mut memory)).await?;
-        }
-        Ok(outcome)
-    }
-
-    /// Pops once. Only the response tells how much memory it needs. If there is none, its messages are released, and
-    /// `memory` waits for it. Keeping the response instead would hold back those of all other clients.
-    async fn attempt_within(
+    /// Pops from the master of a broker group, which waits for messages until `wait_until`. Large messages are popped
+    /// only with a `claim` for them, because released ones would return after later ones.
+    pub async fn attempt(
         &self,
         call: &Call,
         broker: &str,
         wait_until: Instant,
-        memory: &mut Allowance,
+        claim: Option<Claim>,
     ) -> Result<Outcome> {
-        let mut response = self.request(call, broker, wait_until).await;
+        let max_bytes = claim.as_ref().map_or(MAX_SMALL_BYTES, Claim::bytes);
+        let mut response = self.request(call, broker, wait_until, max_bytes).await;
         if response.as_ref().is_ok_and(|response| response.code == ResponseCode::QUERY_NOT_FOUND) {
             response = match Box::pin(self.start_group(call, broker)).await {
-                Ok(()) => self.request(call, broker, wait_until).await,
+                Ok(()) => self.request(call, broker, wait_until, max_bytes).await,
                 Err(error) if error.code == Code::ProxyTimeout => Err(Failure::Unavailable(error.message)),
                 Err(error) => return Err(error),
             };
@@ -119,8 +106,13 @@ impl Pop {
             Ok(response) => response,
             Err(failure) => return Ok(Outcome::Failed(failure)),
         };
+        if let Some(bytes) = needed_bytes(&response) {
+            return Ok(Outcome::NeedsMemory(bytes));
+        }
         match response.code {
             ResponseCode::SUCCESS if !response.body.is_empty() => {}
+            // Another consumer was faster.
+            ResponseCode::POLLING_TIMEOUT if claim.is_some() => return Ok(Outcome::Skipped),
             // With QUERY_NOT_FOUND, a failover or a deletion has undone the start. The next pop repeats it.
             ResponseCode::SUCCESS
             | ResponseCode::POLLING_TIMEOUT
@@ -138,18 +130,29 @@ impl Pop {
             let permit = call.share(&call.proxy().receives).force_acquire(1);
             tokio::spawn(settle(call.cluster().clone(), undelivered).map(|()| drop(permit)));
         }
-        if !memory.reserve(delivery.messages.iter().map(|message| message.body.len()).sum()) {
-            return Ok(Outcome::Skipped);
+        if claim.is_none() {
+            // The client may have stopped reading while this waited.
+            call.bytes().try_acquire(0)?;
         }
-        delivery.claim = memory.take_granted();
-        // The client may have stopped reading while this waited.
-        call.bytes().try_acquire(0)?;
+        delivery.claim = claim;
         // Otherwise a user's waiting receives could together exceed its share.
         if self.is_push && call.client().caller.is_some() {
             call.share(&call.proxy().renewing).try_acquire(0)?;
         }
         call.throttle.on_delivered(response.body.len());
         Ok(Outcome::Delivered(delivery))
+    }
+
+    /// Waits for the claim with which a pop gets large messages. Returns `None` if the receive has no time left.
+    pub async fn wait_for_memory(&self, call: &Call, bytes: usize) -> Result<Option<Claim>> {
+        let mut claim = call.connection.claimant.claim(bytes);
+        if timeout_at(self.memory_end, claim.granted()).await.is_err() {
+            return Ok(None);
+        }
+
+        // The client may have stopped reading while this waited.
+        call.bytes().try_acquire(0)?;
+        Ok(Some(claim))
     }
 
     /// Starts the group where it is new, as of this receive. Fails if it could not be started on `required`.
@@ -190,7 +193,13 @@ impl Pop {
         })
     }
 
-    async fn request(&self, call: &Call, broker: &str, wait_until: Instant) -> Result<Response, Failure> {
+    async fn request(
+        &self,
+        call: &Call,
+        broker: &str,
+        wait_until: Instant,
+        max_bytes: usize,
+    ) -> Result<Response, Failure> {
         let fields = PopMessage {
             consumer_group: self.group_name.as_str().into(),
             topic: self.topic_name.as_str().into(),
@@ -207,6 +216,7 @@ impl Pop {
             exp: Some(self.filter.expression.as_str().into()),
             order: self.group.consume_message_orderly,
             attempt_id: self.attempt_id.as_deref().filter(|id| !id.is_empty()).map(Into::into),
+            max_body_bytes: Some(max_bytes as i64),
         };
         let max_messages = self.max_messages.to_string();
         let lite = [("clientId", &*call.client_id), ("maxMsgNum", &max_messages)];
@@ -218,7 +228,11 @@ impl Pop {
         };
         // Wait beyond the client's deadline, so that late messages can be released.
         call.cluster()
-            .attempt(broker, request.charged_to(call.bytes().caller()), self.poll_end + CALL_TIMEOUT)
+            .attempt(
+                broker,
+                request.charged_to(call.bytes().caller()),
+                self.poll_end.max(wait_until) + CALL_TIMEOUT,
+            )
             .await
     }
 

@@ -6,24 +6,26 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use protocol::pop::MAX_MESSAGES;
-use remoting::transfers::Claim;
 use tokio::time::{Instant, sleep_until};
 
 use super::poll;
 use super::pop::{Delivery, Pop};
+use crate::Config;
 use crate::call::{Call, MAX_REQUEST, with_deadline};
 use crate::error::{Code, ResponseError, Result, ok, require};
 use crate::grpc::{Body, Reader};
+use crate::large_response::LargeResponse;
 use crate::message::digest::DigestFormat;
 use crate::names::{self, Filter};
 use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
 use crate::v2::{Message, ReceiveMessageRequest, ReceiveMessageResponse};
-use crate::{Config, large_response};
 
 const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
 /// Part of a call's timeout that is reserved for the broker's response.
 const MARGIN: Duration = Duration::from_millis(700);
+/// How long a receive with a shorter poll time waits for memory. Otherwise it would never get its turn.
+const MIN_MEMORY_WAIT: Duration = Duration::from_secs(2);
 /// Maximum request size. Its strings go into a remoting header, and an oversized header would make the broker close the
 /// shared connection.
 const MAX_RECEIVE_REQUEST: usize = MAX_REQUEST / 16;
@@ -36,7 +38,7 @@ pub async fn receive(mut call: Call, reader: Reader, digest: DigestFormat) -> Bo
         Ok(pop) => wait(&call, pop).await,
         Err(error) => Err(error),
     };
-    let (status, (messages, claim)) =
+    let (status, (messages, large)) =
         received.map_or_else(|error| (Some(error.into()), Default::default()), |received| (ok(), received));
     call.proxy().counters.record(call.rpc, &status, None);
     call.proxy().counters.messages_out.fetch_add(messages.len() as u64, Relaxed);
@@ -44,8 +46,8 @@ pub async fn receive(mut call: Call, reader: Reader, digest: DigestFormat) -> Bo
     let parts = parts.chain([Content::DeliveryTimestamp(timestamp(now_ms()))]);
     let responses: Vec<_> = parts.map(|part| ReceiveMessageResponse { content: Some(part) }).collect();
     let body = call.encode(&responses);
-    match claim {
-        Some(claim) => large_response::watch(body, claim, call.connection.clone()),
+    match large {
+        Some(large) => large.watch(body, call),
         None => body,
     }
 }
@@ -85,6 +87,7 @@ async fn prepare(call: &mut Call, reader: Reader, digest: DigestFormat) -> Resul
         attempt_id: request.attempt_id,
         started,
         poll_end: started + polling,
+        memory_end: started + MIN_MEMORY_WAIT.min(call.timeout.saturating_sub(MARGIN)).max(polling),
         _permits: permits,
     }))
 }
@@ -115,8 +118,8 @@ fn decide_polling(requested_ms: Option<i64>, timeout: Duration, config: &Config)
     Ok(requested.clamp(min, config.max_polling).min(timeout.saturating_sub(MARGIN)))
 }
 
-/// Waits for messages. Large ones come with the claim for their response.
-async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<(Vec<Message>, Option<Claim>)> {
+/// Waits for messages. Large ones come with what their response needs.
+async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<(Vec<Message>, Option<Box<LargeResponse>>)> {
     let is_push = pop.is_push;
     let result_rx = poll::spawn(pop, call.clone());
     let stopped = async {
@@ -132,10 +135,11 @@ async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<(Vec<Message>, Option<C
     let mut delivery = delivery.ok_or_else(|| ResponseError::new(Code::MessageNotFound, "no new message"))?;
     let claim = delivery.claim.take();
     let (messages, in_flight) = delivery.accept();
+    let large = claim.map(|claim| Box::new(LargeResponse { claim, in_flight: in_flight.clone() }));
     if is_push {
         call.proxy().renewals.track(call, in_flight);
     }
-    Ok((messages, claim))
+    Ok((messages, large))
 }
 
 #[cfg(test)]

@@ -128,7 +128,7 @@ fn every_amqp_subscriber_that_reads_gets_a_large_message() {
 }
 
 /// Opens a connection with one session, and waits until its link is attached.
-fn amqp_link(fixture: &Fixture, id: usize, attach: &[u8]) -> TcpStream {
+pub fn amqp_link(fixture: &Fixture, id: usize, attach: &[u8]) -> TcpStream {
     let opening = [
         b"AMQP\x03\x01\0\0".to_vec(),
         frame(1, &list(0x41, &[b"\xa3\x05PLAIN", b"\xa0\x04\0u\0p"])),

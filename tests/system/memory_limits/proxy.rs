@@ -24,7 +24,7 @@ fn start() -> (Cgroup, Proxy, Cluster) {
 }
 
 /// Returns the connection of a consumer whose group has started, and has no message to receive.
-async fn idle_consumer(proxy: &Proxy, group: &str) -> Channel {
+pub async fn idle_consumer(proxy: &Proxy, group: &str) -> Channel {
     let channel = Channel::connect(&proxy.addr(), group).await.unwrap();
     while consume(&channel, group, Duration::ZERO).await != Err(Code::MessageNotFound) {}
     channel
@@ -73,13 +73,7 @@ fn every_remoting_consumer_gets_a_large_message() {
 
     let consumers = queue.pulling(100, 1);
     store(&cluster.broker(0), "t", LARGE);
-    let unserved = count_failures(consumers, |mut consumer| {
-        // The broker may give up on a connection that waits at the proxy. The consumer then gets an empty response.
-        while consumer.receive().unwrap().1.body.len() < LARGE {
-            queue.pull(&mut consumer, 1).unwrap();
-        }
-        true
-    });
+    let unserved = count_unserved(consumers, LARGE);
 
     cgroup.assert_within_limit("100 pulls");
     assert_eq!(unserved, 0);

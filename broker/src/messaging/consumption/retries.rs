@@ -173,7 +173,7 @@ impl Mover<'_> {
                 (Vec::new(), to)
             }
             Read::Pending(medium) => return Err(ResponseError::pending(medium)),
-            Read::NoMemory => unreachable!("this reader has no allowance"),
+            Read::NoMemory(_) => unreachable!("this reader has no allowance"),
         };
 
         self.append(&queue, records.iter().map(|(record, _)| record))?;

@@ -26,7 +26,8 @@ use crate::catalog::state::Catalog;
 use crate::log::disk_pool::{DiskNeed, Lane};
 use crate::messaging::pop_state::queue_state::PopParams;
 use crate::messaging::reads::checks::check_may_consume;
-use crate::messaging::response::{HandlerResult, LongPoll, SuspendedRequest};
+use crate::messaging::reads::cold;
+use crate::messaging::response::{HandlerResult, LongPoll, SuspendedRequest, max_body_bytes};
 
 /// Upper bound for the poll time that a client requests.
 const MAX_POLL_MS: i64 = 600_000;
@@ -48,6 +49,7 @@ pub fn pop(context: &Arc<LiteContext>, mut request: PopLiteMessage) -> Result<Ha
         suspension: None,
         is_admitted: false,
         needs_disk: false,
+        lacks_memory: false,
     }))
 }
 
@@ -66,6 +68,7 @@ pub fn notification(
         invisible_time: 0,
         poll_time: r.poll_time,
         attempt_id: None,
+        max_body_bytes: None,
     };
     Ok(HandlerResult::suspend(Pop {
         context: context.clone(),
@@ -74,6 +77,7 @@ pub fn notification(
         suspension: None,
         is_admitted: false,
         needs_disk: false,
+        lacks_memory: false,
     }))
 }
 
@@ -86,6 +90,8 @@ struct Pop {
     is_admitted: bool,
     /// Whether the last poll has chosen messages that are not in memory.
     needs_disk: bool,
+    /// Whether the messages that were read last have found no memory.
+    lacks_memory: bool,
 }
 
 /// The wake-up sources of a suspended pop, other than its inbox.
@@ -151,7 +157,13 @@ impl LongPoll for Pop {
         if let Some(response) = self.try_pop(false, memory)? {
             return Ok(response);
         }
-        if self.needs_disk {
+
+        // A request loses its place in the line for memory when it ends, so a short one would never get its turn.
+        if self.lacks_memory && self.timeout() < cold::MIN_WAIT {
+            self.request.poll_time = cold::MIN_WAIT.as_millis() as i64;
+            return Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)));
+        }
+        if self.needs_disk && !self.lacks_memory {
             return Ok(HandlerResult::Suspended(SuspendedRequest::Other(self)));
         }
 
@@ -192,6 +204,7 @@ impl Pop {
         })?;
 
         if batches.is_empty() {
+            self.lacks_memory = false;
             if let Some(suspension) = &mut self.suspension {
                 suspension.wait_for(context, blocked);
             }
@@ -216,7 +229,12 @@ impl Pop {
         }
 
         // Only the records tell their size. Nothing is in flight yet, so they can be dropped and read again.
-        if !memory.reserve(batches.iter().map(delivery::Batch::bytes).sum()) {
+        let bytes = batches.iter().map(delivery::Batch::bytes).sum();
+        if bytes > max_body_bytes(request.max_body_bytes) {
+            return Ok(Some(HandlerResult::pop_too_large(bytes)));
+        }
+        self.lacks_memory = !memory.reserve(bytes);
+        if self.lacks_memory {
             return Ok(None);
         }
 

@@ -23,6 +23,7 @@ pub struct PopRequest {
     /// False for a peek or a notification, which change no state.
     pub(super) is_pop: bool,
     pub(super) max_messages: usize,
+    pub(super) max_body_bytes: usize,
     pub(super) invisible_ms: i64,
     pub(super) start: Start,
     pub(super) attempt_id: Option<String>,
@@ -42,6 +43,8 @@ pub struct Pass {
     /// Set if the pass has stopped without messages at a queue that is not in memory.
     pub(super) cold_stop: Option<ColdStop>,
     pub(super) is_full: bool,
+    /// Set if the pass has stopped without messages at records above [`PopRequest::max_body_bytes`]: their size.
+    pub(super) needed_bytes: Option<usize>,
 }
 
 /// What a pass that blocks needs from the pass before it.

@@ -120,7 +120,7 @@ impl Poll {
     /// reports a message and lets a pop skip them. It does the same instead of reading them from the disk again.
     fn is_satisfied(&self, pass: &Pass) -> bool {
         let is_stuck = pass.is_partial || (self.has_read_disk && pass.cold_stop.is_some());
-        pass.response.messages > 0 || (!self.request.is_pop && is_stuck)
+        pass.response.messages > 0 || pass.needed_bytes.is_some() || (!self.request.is_pop && is_stuck)
     }
 
     fn continues_after(&self, pass: &Pass) -> bool {
@@ -175,6 +175,10 @@ impl Poll {
                 has_msg: self.is_satisfied(&pass),
                 polling_full: self.is_rejected,
             });
+        }
+
+        if let Some(bytes) = pass.needed_bytes {
+            return HandlerResult::pop_too_large(bytes);
         }
 
         let code = if self.is_rejected { ResponseCode::POLLING_FULL } else { ResponseCode::POLLING_TIMEOUT };

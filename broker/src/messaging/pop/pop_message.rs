@@ -26,7 +26,7 @@ use crate::messaging::pop_state::queue_state::PopParams;
 use crate::messaging::pop_state::subscription::{Start, Subscription};
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
 use crate::messaging::reads::selector;
-use crate::messaging::response::HandlerResult;
+use crate::messaging::response::{HandlerResult, max_body_bytes};
 use crate::messaging::subscriptions::read_history;
 
 /// Maximum length of an attempt id, in bytes. It is stored in the POP state of each queue.
@@ -85,6 +85,7 @@ impl PopRequest {
             orderly: r.order,
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
+            max_body_bytes: max_body_bytes(r.max_body_bytes),
             invisible_ms: r.invisible_time.max(0),
             start: match r.init_mode {
                 _ if Source::of(&r.topic) != Source::Topic => Start::First,
@@ -112,6 +113,7 @@ impl PopRequest {
             exp: r.exp,
             order: r.order,
             attempt_id: r.attempt_id,
+            max_body_bytes: None,
         };
         Ok(PopRequest { is_pop: false, ..PopRequest::from_pop(context, &pop)? })
     }
@@ -290,5 +292,6 @@ fn visit_all(
         }
     }
 
-    failure.filter(|_| visitor.pass.response.messages == 0).map_or(Ok(None), Err)
+    let has_found = visitor.pass.response.messages > 0 || visitor.pass.needed_bytes.is_some();
+    failure.filter(|_| !has_found).map_or(Ok(None), Err)
 }

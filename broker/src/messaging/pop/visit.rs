@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use protocol::properties::{self, names};
 use remoting::transfers::Allowance;
+use store::Queue;
 use tokio::sync::Semaphore;
 
 use super::pass::{Pass, PopRequest};
@@ -66,11 +67,11 @@ impl Plan {
     }
 }
 
-impl Visitor<'_> {
+impl<'a> Visitor<'a> {
     /// Adds the messages of a queue, if that needs no wait for the disk.
     pub fn visit(&mut self, slot: &mut Slot) -> Result<Visit, ResponseError> {
         let queue = slot.queue.clone();
-        let reader = QueueReader::new(self.context, &queue).within(self.memory);
+        let reader = self.reader(&queue);
         let begin = self.pass.response.body.len();
 
         loop {
@@ -84,7 +85,8 @@ impl Visitor<'_> {
             match read {
                 Read::Records(records) => self.take(slot, &plan, &records, begin)?,
                 Read::End => {}
-                Read::NoMemory | Read::Pending(Medium::Archive) => self.pass.is_waiting = true,
+                Read::NoMemory(bytes) => self.on_no_memory(bytes),
+                Read::Pending(Medium::Archive) => self.pass.is_waiting = true,
                 Read::Pending(Medium::Disk) => {
                     if self.request.is_pop && self.params.orderly {
                         slot.disk_attempt_id = self.params.attempt_id.map(str::to_owned);
@@ -126,7 +128,7 @@ impl Visitor<'_> {
         };
 
         let queue = slot.queue.clone();
-        let reader = QueueReader::new(self.context, &queue).waiting(true).within(self.memory);
+        let reader = self.reader(&queue).waiting(true);
         let plan = self.plan(slot, &reader);
         let disk_read = Arc::new(());
         if self.request.is_pop {
@@ -140,8 +142,8 @@ impl Visitor<'_> {
         self.params.now_ms += started_at.elapsed().as_millis() as i64;
         self.pass.response.fields.pop_time = self.params.now_ms;
 
-        if matches!(read, Ok(Read::NoMemory)) {
-            self.pass.is_waiting = true;
+        if let Ok(Read::NoMemory(bytes)) = read {
+            self.on_no_memory(bytes);
             return Ok(Visit::Done);
         }
 
@@ -159,6 +161,25 @@ impl Visitor<'_> {
 
         self.pass.response.body.clear();
         Ok(Visit::NeedsDisk)
+    }
+
+    fn reader<'q>(&self, queue: &'q Arc<Queue>) -> QueueReader<'q>
+    where
+        'a: 'q,
+    {
+        QueueReader::new(self.context, queue).within(self.memory).up_to(self.request.max_body_bytes)
+    }
+
+    #[cold]
+    fn on_no_memory(&mut self, bytes: usize) {
+        if bytes <= self.request.max_body_bytes {
+            self.pass.is_waiting = true;
+            return;
+        }
+
+        // Going on to queues with smaller messages could starve this one.
+        self.pass.is_full = true;
+        self.pass.needed_bytes = (self.pass.response.messages == 0).then_some(bytes);
     }
 
     /// Returns false if the final checkpoint may have been written during a wait.

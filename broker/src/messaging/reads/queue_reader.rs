@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use protocol::message::{self, Decoded, Record};
-use remoting::transfers::Allowance;
+use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use store::{Entry, Queue, ReadError, RoleGeneration};
 
 use super::selector::Selector;
@@ -31,6 +31,7 @@ pub struct QueueReader<'a> {
     generation: RoleGeneration,
     wait: bool,
     memory: Option<&'a Allowance>,
+    max_response_bytes: usize,
 }
 
 /// Which messages to read.
@@ -61,8 +62,8 @@ pub enum Read {
     Moved(u64),
     /// For the disk, repeat the read with a reader that waits. The archive wakes the queue's waiters when it has responded.
     Pending(Medium),
-    /// The records are too large to read without memory for them. The allowance now waits for that.
-    NoMemory,
+    /// The response would grow to this size. The allowance now waits for it, unless it is above the reader's maximum.
+    NoMemory(usize),
 }
 
 /// Describes the records that were read.
@@ -86,7 +87,16 @@ impl<'a> QueueReader<'a> {
     pub fn new(catalog: &'a Catalog, queue: &'a Arc<Queue>) -> QueueReader<'a> {
         let generation = catalog.store.role_generation();
         let (min, max) = queue.bounds();
-        QueueReader { min, max, catalog, queue, generation, wait: false, memory: None }
+        QueueReader {
+            min,
+            max,
+            catalog,
+            queue,
+            generation,
+            wait: false,
+            memory: None,
+            max_response_bytes: usize::MAX,
+        }
     }
 
     /// Sets whether the reader waits for the disk and for repairs. It never waits for the archive.
@@ -97,6 +107,11 @@ impl<'a> QueueReader<'a> {
     /// Makes the reader reserve the memory of a response before it reads its records.
     pub fn within(self, memory: &'a Allowance) -> QueueReader<'a> {
         QueueReader { memory: Some(memory), ..self }
+    }
+
+    /// Makes the reader read nothing that would take a large response above `bytes`.
+    pub fn up_to(self, bytes: usize) -> QueueReader<'a> {
+        QueueReader { max_response_bytes: bytes, ..self }
     }
 
     /// Appends the records that a query selects to `out`, up to the first damaged one.
@@ -166,7 +181,7 @@ impl<'a> QueueReader<'a> {
             Ok(records) if self.wait && self.is_outdated(&records) => Ok(repeat),
             Ok(records) => return Ok(Read::Records(records)),
             Err(Failure::NotInMemory) => Ok(Read::Pending(Medium::Disk)),
-            Err(Failure::NoMemory) => Ok(Read::NoMemory),
+            Err(Failure::NoMemory(bytes)) => Ok(Read::NoMemory(bytes)),
             Err(Failure::LogChanged) => Ok(repeat),
             Err(Failure::Other(why)) => Err(ResponseError::failed(why)),
         };
@@ -177,7 +192,8 @@ impl<'a> QueueReader<'a> {
     /// Returns whether a response may grow to `bytes`.
     #[inline]
     fn reserve(&self, bytes: usize) -> bool {
-        self.memory.is_none_or(|memory| memory.reserve(bytes))
+        bytes <= MAX_SMALL_BYTES
+            || (bytes <= self.max_response_bytes && self.memory.is_none_or(|memory| memory.reserve(bytes)))
     }
 
     /// Returns whether the log may have lost these records, or the broker its role, during a wait for the disk.
@@ -237,8 +253,9 @@ impl<'a> QueueReader<'a> {
         };
 
         let (records, chosen) = select::archived(&block, query);
-        if !self.reserve(query.room.used_bytes + chosen.iter().map(|record| record.len()).sum::<usize>()) {
-            return Ok(Read::NoMemory);
+        let bytes = query.room.used_bytes + chosen.iter().map(|record| record.len()).sum::<usize>();
+        if !self.reserve(bytes) {
+            return Ok(Read::NoMemory(bytes));
         }
         if records.count > 0 {
             header(&records, out);
@@ -266,7 +283,7 @@ impl<'a> QueueReader<'a> {
             let Some((_, record)) = first.filter(|(_, record)| room.take(record.len() as u32)) else { break };
             match (self.reserve(room.used_bytes), count) {
                 (true, _) => out.extend_from_slice(record),
-                (false, 0) => return Ok(Read::NoMemory),
+                (false, 0) => return Ok(Read::NoMemory(room.used_bytes)),
                 (false, _) => break,
             }
             count += 1;
@@ -340,7 +357,7 @@ type Header<'a> = &'a mut dyn FnMut(&Records, &mut Vec<u8>);
 /// Why the local log has returned nothing.
 enum Failure {
     NotInMemory,
-    NoMemory,
+    NoMemory(usize),
     /// Retention or a truncation has removed a selected record.
     LogChanged,
     Other(String),

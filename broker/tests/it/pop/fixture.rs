@@ -74,6 +74,7 @@ pub fn request(group: &'static str) -> PopMessage<'static> {
         exp: None,
         order: false,
         attempt_id: None,
+        max_body_bytes: None,
     }
 }
 

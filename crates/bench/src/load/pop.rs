@@ -52,6 +52,7 @@ impl Workload for Popper {
             exp: Some("*".into()),
             order: false,
             attempt_id: None,
+            max_body_bytes: None,
         };
         frame::encode(out, &head(RequestCode::POP_MESSAGE), &pop, &[]);
     }

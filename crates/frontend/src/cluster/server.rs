@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::ExtWriter;
 use protocol::header::Serialization;
-use protocol::requests::{EncodeExt, Fields};
+use protocol::requests::{DecodeExt, EncodeExt, Fields, PopTooLarge};
 use protocol::signature::CHARGED_TO;
 use remoting::pauses::Wait;
-use remoting::transfers::Transfers;
+use remoting::transfers::{MIN_ALLOWANCE_BYTES, Transfers};
 use remoting::{CallError, Caller, Client, ClientOptions, Response};
 use tokio::sync::{OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -387,6 +387,17 @@ impl Server {
         *connection.open.lock() = connected.as_ref().ok().cloned();
         connected.inspect_err(|failure| *failed = Some((Instant::now(), failure.clone())))
     }
+}
+
+/// Returns how much memory to reserve before a pop is repeated, if its messages have exceeded its `maxBodyBytes`. A
+/// broker that ignores that field returns the messages, which must then be kept: released ones lose their place.
+pub fn needed_bytes(response: &Response) -> Option<usize> {
+    if response.code != ResponseCode::POLLING_TIMEOUT {
+        return None;
+    }
+
+    let PopTooLarge { needed_bytes } = PopTooLarge::decode(&response.fields()).ok()?;
+    Some(usize::try_from(needed_bytes).ok()?.max(MIN_ALLOWANCE_BYTES))
 }
 
 /// Reads a numeric field of a broker's response.

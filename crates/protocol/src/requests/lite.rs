@@ -21,6 +21,8 @@ headers! {
         poll_time: i64 = "pollTime",
         /// Stays the same when a client repeats the request.
         attempt_id: Option<String> = "attemptId",
+        /// See [`super::PopMessage::max_body_bytes`].
+        max_body_bytes: Option<i64> = "maxBodyBytes",
     }
 
     /// NOTIFY_UNSUBSCRIBE_LITE, to a client: another member of its exclusive group has the lite topic.

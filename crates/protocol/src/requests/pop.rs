@@ -36,6 +36,14 @@ headers! {
         order: bool = "order" or false,
         /// Stays the same when a client repeats an orderly pop.
         attempt_id: Option<Cow<'a, str>> = "attemptId",
+        /// A Gantry extension: the size of the records that the sender has memory for; see [`PopTooLarge`].
+        max_body_bytes: Option<i64> = "maxBodyBytes",
+    }
+
+    /// The response to a pop that has taken nothing, because the next messages exceed its `maxBodyBytes`.
+    PopTooLarge {
+        /// The size of their records.
+        needed_bytes: i64 = "neededBytes",
     }
 
     /// The response to a pop or peek. Clients need the numeric fields even if there are no messages.

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use rand::seq::IteratorRandom;
+use remoting::transfers::Claim;
 use tokio::time::{Instant, sleep_until};
 
 use super::ResultSender;
@@ -68,7 +69,7 @@ impl<'a> Receive<'a> {
         let (pop, cluster) = (self.pop, self.call.cluster());
         let first = pop.choose(cluster)?;
         let (mut was_reached, mut unavailable) = (false, None);
-        self.start_pop(first);
+        self.start_pop(first, None);
         while let Some((broker, outcome)) = self.next_outcome().await {
             match outcome {
                 Ok(Outcome::Delivered(delivery)) => {
@@ -76,6 +77,12 @@ impl<'a> Receive<'a> {
                     return Ok(Some(delivery));
                 }
                 Ok(Outcome::Skipped) => continue,
+                Ok(Outcome::NeedsMemory(bytes)) => {
+                    was_reached = true;
+                    let Some(claim) = Box::pin(pop.wait_for_memory(self.call, bytes)).await? else { break };
+                    self.start_pop(broker, Some(claim));
+                    continue;
+                }
                 Ok(Outcome::Empty | Outcome::Failed(Failure::NoResponse(_))) => was_reached = true,
                 Ok(Outcome::Failed(failure)) => unavailable = Some(ResponseError::from(failure)),
                 Err(error) if broker == first || error.code == Code::TooManyRequests => {
@@ -98,7 +105,7 @@ impl<'a> Receive<'a> {
                 && Instant::now() < self.pop.poll_end + GRACE_PERIOD
                 && let Some(broker) = self.pop.topic.readable().filter(is_ready).choose(&mut rand::rng())
             {
-                self.start_pop(broker);
+                self.start_pop(broker, None);
             }
             tokio::select! {
                 biased;
@@ -117,8 +124,8 @@ impl<'a> Receive<'a> {
         }
     }
 
-    fn start_pop(&mut self, broker: &'a str) {
-        let attempt = self.pop.attempt(self.call, broker, Instant::now());
+    fn start_pop(&mut self, broker: &'a str, claim: Option<Claim>) {
+        let attempt = self.pop.attempt(self.call, broker, Instant::now(), claim);
         self.pops.push(attempt.map(move |outcome| (broker, outcome)).boxed());
         self.pending.push(broker);
         self.awaited = Some((broker, Instant::now() + HEDGE_DELAY));

@@ -32,7 +32,9 @@ impl QueueReader<'_> {
         } else {
             self.select_by_tags(&mut scan, chosen)?;
         }
-        self.reserve(scan.room.used_bytes).then_some(scan.records).ok_or(Failure::NoMemory)
+        self.reserve(scan.room.used_bytes)
+            .then_some(scan.records)
+            .ok_or(Failure::NoMemory(scan.room.used_bytes))
     }
 
     /// Adds the index entries at the leading offsets that fit to `chosen`, which must be empty.
@@ -58,7 +60,7 @@ impl QueueReader<'_> {
         chosen.truncate(chosen.iter().take_while(|entry| room.take(entry.size)).count());
         self.reserve(room.used_bytes)
             .then(|| Records::leading(offsets, chosen.len()))
-            .ok_or(Failure::NoMemory)
+            .ok_or(Failure::NoMemory(room.used_bytes))
     }
 
     /// Fetches each block to the end of `chosen` and filters it there, which needs no second buffer.

@@ -112,8 +112,8 @@ impl Attempt<'_> {
                 self.min = next;
                 self.position()
             }
-            Ok(Read::NoMemory) if pull.suspend < cold::MIN_WAIT => return Outcome::NeedsTime,
-            Ok(Read::NoMemory | Read::Pending(Medium::Archive)) => Finding::Delayed,
+            Ok(Read::NoMemory(_)) if pull.suspend < cold::MIN_WAIT => return Outcome::NeedsTime,
+            Ok(Read::NoMemory(_) | Read::Pending(Medium::Archive)) => Finding::Delayed,
             Ok(Read::Pending(Medium::Disk)) => return Outcome::NeedsDisk,
             // The master may still have on its disk what is damaged in the archive.
             Err(_) if allowed.redirect && self.is_archived() => return self.encode(Action::Redirect, out),
