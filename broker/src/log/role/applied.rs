@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn a_slave_stays_current_only_under_a_master_whose_tables_match_the_log() {
-        let cases: [(&str, fn(&Applied), bool); 3] = [
+        type Event = fn(&Applied);
+        let cases: [(&str, Event, bool); 3] = [
             ("it has the log up to its copy", |elected| elected.on_log_continued(100), true),
             ("its copy is ahead of its log", |elected| elected.on_log_continued(99), false),
             ("it has a change that was never logged", |elected| elected.set_current(false), false),

@@ -2,9 +2,9 @@
 //! later, that gets a topic later, or that was down when a consumer group started, learns here that the group is not new.
 //! It needs neither the operator nor a running consumer for that.
 //!
-//! A master asks all others while it, or one of its topics, is new, and after it was cut off.
-//! Otherwise it asks [`MASTERS_PER_ROUND`] in turn, so
-//! that an idle master costs the same in a cluster of any size. Masters also pass on what they have copied.
+//! A master asks all others while it, or one of its topics, is new, and after it was cut off. Otherwise it asks
+//! [`MASTERS_PER_ROUND`] in turn, so that an idle master costs the same in a cluster of any size. Masters also pass on
+//! what they have copied.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
