@@ -4,7 +4,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use proxy::v2::{Code, ReceiveMessageRequest};
+use proxy::v2::receive_message_response::Content;
+use proxy::v2::{Code, ReceiveMessageRequest, ReceiveMessageResponse};
 use testkit::wait::DEADLINE;
 use tokio::task::JoinSet;
 
@@ -64,7 +65,11 @@ async fn a_user_leaves_memory_streams_receives_and_renewals_of_a_proxy_to_others
         [vec![(&bank, Code::Ok); 4], vec![(&bank, Code::TooManyRequests), (&shop, Code::Ok)]].concat()
     {
         assert_eq!(send(&shop, 100_000).await, Code::Ok);
-        assert_eq!(code(user.start("ReceiveMessage", push.clone()).await.unwrap()).await, expected);
+        // Read to the end, because the message of a cancelled stream is released instead of renewed.
+        let responses = user.start("ReceiveMessage", push.clone()).await.unwrap();
+        let parts = responses.all::<ReceiveMessageResponse>().await.unwrap();
+        let Some(Content::Status(status)) = &parts[0].content else { panic!("no status comes first") };
+        assert_eq!(status.code(), expected);
     }
 
     let mut idle = receive_request("idle", DEADLINE);
