@@ -408,6 +408,14 @@ fn a_master_whose_disk_hangs_or_fails_is_replaced() {
     run.verify();
 }
 
+/// Gives a stopped broker a quota that its log of `log_bytes` fills to 93 %.
+fn shrink_disk(broker: &Server, log_bytes: u64) {
+    let dirs = ["index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)).unwrap());
+    let other_bytes: u64 =
+        dirs.into_iter().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+    broker.set("storeSpaceBytes", &((log_bytes + other_bytes) * 100 / 93).to_string());
+}
+
 #[test]
 fn a_group_whose_disks_are_all_full_elects_a_master() {
     let idle = IdleGroup::start(&Setup { config: CONFIG, ..Setup::default() }, 300);
@@ -415,11 +423,8 @@ fn a_group_whose_disks_are_all_full_elects_a_master() {
     let log_bytes = idle.master().end();
     idle.crash();
     for broker in group.brokers() {
-        let files = ["index", "checksums"].map(|dir| fs::read_dir(broker.store().join(dir)).unwrap());
-        let other_bytes: u64 =
-            files.into_iter().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
         broker.set("cleanFileForciblyEnable", "false");
-        broker.set("storeSpaceBytes", &((log_bytes + other_bytes) * 100 / 93).to_string());
+        shrink_disk(broker, log_bytes);
         broker.start();
     }
     group.wait_for("a master", |status| status.writable);
@@ -446,11 +451,7 @@ fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_s
     let log_bytes = idle.master().end();
     idle.crash();
     for broker in group.brokers() {
-        let files = ["index", "checksums"].map(|name| fs::read_dir(broker.store().join(name)));
-        let used: u64 =
-            files.into_iter().flatten().flatten().map(|file| file.unwrap().metadata().unwrap().len()).sum();
-        broker.set("cleanFileForciblyEnable", "false");
-        broker.set("storeSpaceBytes", &((log_bytes + used) * 100 / 93).to_string());
+        shrink_disk(broker, log_bytes);
         broker.set_clock(2 * 3600);
         broker.start();
     }
