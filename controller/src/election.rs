@@ -150,8 +150,15 @@ pub fn successor_with_room(liveness: &Liveness, view: View<'_>) -> Option<Member
 /// Returns the member that should take over because the master's disk is full. One that is merely not full yet does not
 /// count: replicas have the same log, so it would be full next, and the role would circle.
 fn relief(liveness: &Liveness, view: View<'_>) -> Option<MemberId> {
-    liveness.alive(view, view.group.master()?).filter(|master| master.full)?;
-    successor_with_room(liveness, view)
+    let master = view.group.master()?;
+    let is_writable = liveness.alive(view, master)?.writable == Some(view.group.state.epoch);
+    let full_at = liveness.last_heartbeat(view.group, master)?.full_at?;
+
+    // A report from before a burst says nothing about the room after it. Without a writable master, no log grows.
+    let is_recent = |heartbeat: &Heartbeat| heartbeat.log >= full_at || !is_writable;
+    let has_room =
+        |member: &MemberId| liveness.alive(view, *member).is_some_and(|it| it.has_room && is_recent(it));
+    successors(liveness, view).into_iter().find(has_room)
 }
 
 /// Checks that a switchover on command would not be reversed for lack of space.

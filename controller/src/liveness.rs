@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol::bodies::failover::{Assignment, Heartbeat, MemberId, Policy, Register, Sender};
+use protocol::bodies::failover::{Assignment, Heartbeat, LogEnd, MemberId, Policy, Register, Sender};
 
 use crate::election;
 use crate::state::{Command, Group};
@@ -68,6 +68,8 @@ pub struct LastHeartbeat {
     pub since_ms: u64,
     /// When its heartbeats last resumed after a gap, in which it or this controller may have been paused; 0 if never.
     pub resumed_ms: u64,
+    /// Where its log ended when it began to report a full disk.
+    pub full_at: Option<LogEnd>,
     /// The connection it arrived on, or `None` once that is closed.
     pub connection: Option<u64>,
 }
@@ -97,9 +99,18 @@ impl Liveness {
             if now.ms > last.at_ms + MAX_HEARTBEAT_GAP_MS { now.ms } else { last.resumed_ms }
         });
 
+        let full_at = heartbeat.full.then(|| before.and_then(|last| last.full_at).unwrap_or(heartbeat.log));
+
         self.heartbeats.insert(
             heartbeat.from.member,
-            LastHeartbeat { heartbeat, at_ms: now.ms, since_ms, resumed_ms, connection: Some(connection) },
+            LastHeartbeat {
+                heartbeat,
+                at_ms: now.ms,
+                since_ms,
+                resumed_ms,
+                full_at,
+                connection: Some(connection),
+            },
         );
     }
 

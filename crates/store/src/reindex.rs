@@ -62,6 +62,7 @@ impl Store {
         self.dropped.add_older(&*self.disk, dropped, base..=begin)?;
         self.add_older_epochs(epochs)?;
         self.reindex(&maintenance, |_| self.disk.rename(&path, &segment::path(&self.log_dir, base)))?;
+        self.refresh_usage();
         info!(base, "an older segment was copied from another replica");
         Ok(())
     }

@@ -14,6 +14,7 @@ use crate::disk::{self, Create, Space};
 use crate::limits::{self, Purpose};
 use crate::log::tail::AppendError;
 use crate::reserve::Reserve;
+use crate::retention::RetentionPolicy;
 use crate::store::Store;
 use crate::{checksums, set_aside};
 
@@ -22,6 +23,8 @@ pub(crate) struct Room {
     /// See [`limits::Limits`].
     ends: [AtomicU64; 5],
     measure_at: AtomicU64,
+    /// Where the log reaches the first threshold of retention.
+    ample_end: AtomicU64,
     used_percent: AtomicU8,
     /// The size of indexes, checksums and the like.
     other_bytes: AtomicU64,
@@ -39,6 +42,7 @@ impl Room {
         Room {
             ends: [u64::MAX; 5].map(AtomicU64::new),
             measure_at: AtomicU64::new(u64::MAX),
+            ample_end: AtomicU64::new(u64::MAX),
             used_percent: AtomicU8::new(0),
             other_bytes: AtomicU64::new(0),
             when_full: Mutex::new(u64::MAX..u64::MAX),
@@ -102,13 +106,9 @@ impl Store {
         *self.room.explanation.lock() = explanation;
     }
 
-    /// Returns whether disk usage would stay below all retention thresholds after adding `bytes`. Blocks on disk I/O
-    /// unless `bytes` is 0.
+    /// Returns whether disk usage would stay below all retention thresholds after adding `bytes` to the log.
     pub fn has_room(&self, bytes: u64) -> bool {
-        let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
-        let used = if bytes == 0 { self.pressure_percent() } else { self.space().map_or(100, less) };
-        let policy = self.retention.lock();
-        used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
+        self.written() + bytes < self.room.ample_end.load(Relaxed)
     }
 
     /// Returns the space that the thresholds of retention apply to. Costs one system call.
@@ -168,7 +168,7 @@ impl Store {
             space = self.space_with(&reserve)?;
         }
 
-        let reject_percent = self.retention.lock().reject_percent;
+        let RetentionPolicy { max_used_percent, force_percent, reject_percent, .. } = *self.retention.lock();
         let reserve_bytes = limits::decide_reserve(space, self.segment_bytes());
         let limits =
             limits::decide_limits(space, reject_percent, reserve_bytes, end, self.spent_while_full(end));
@@ -179,6 +179,12 @@ impl Store {
             warn!(used_percent = used, refused, "disk usage crossed the limit for sends");
         }
 
+        let ample_end = match limits::room_below(space, max_used_percent.min(force_percent)) {
+            0 => 0,
+            room => limits.ends[Purpose::Send as usize].min(end + room),
+        };
+
+        self.room.ample_end.store(ample_end, Relaxed);
         self.room.used_percent.store(used, Relaxed);
         self.room.ends.iter().zip(limits.ends).for_each(|(stored, end)| stored.store(end, Relaxed));
         self.room.measure_at.store(limits.measure_at, Relaxed);

@@ -394,6 +394,20 @@ fn a_full_master_is_asked_to_hand_over_only_to_a_member_with_room() {
 }
 
 #[test]
+fn room_that_a_slave_reported_before_a_burst_starts_no_switchover() {
+    let mut scenario = Scenario::with_master(2);
+    let full_master = |beat: &mut Heartbeat| (beat.full, beat.writable) = (true, Some(1));
+    scenario.beat(1, 50, |beat| beat.has_room = true);
+    scenario.beat(0, 100, full_master);
+    assert_eq!((scenario.outcome(), scenario.assignment(0, 0).switchover), ("Keep".to_owned(), None));
+
+    // Acknowledgements keep a full master's log ahead.
+    scenario.beat(0, 120, full_master);
+    scenario.beat(1, 110, |beat| beat.has_room = true);
+    assert_eq!((scenario.outcome(), scenario.assignment(0, 0).switchover), ("Keep".to_owned(), Some(1)));
+}
+
+#[test]
 fn a_switchover_to_a_full_member_is_rejected_while_another_has_room() {
     for (with_room, is_allowed) in [(None, true), (Some(0), false), (Some(2), false)] {
         let mut scenario = Scenario::with_master(2);

@@ -13,7 +13,6 @@ use tracing::warn;
 
 use super::Attempt;
 use super::join::exchange_identities;
-use crate::base::clock::blocking;
 use crate::cluster::repair;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -31,7 +30,7 @@ pub(super) async fn run(master: &Attempt<'_>) -> Infallible {
         // Require space for one more segment, or retention would soon delete this one again.
         while let Some(base) = store.begin().checked_sub(size)
             && link.master_begin().is_some_and(|begin| base >= begin)
-            && blocking(|| store.has_room(2 * size))
+            && store.has_room(2 * size)
         {
             if let Err(e) = copy(master, base).await {
                 warn!(base, "copy an older segment from the master: {e}");
