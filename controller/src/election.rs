@@ -142,9 +142,17 @@ pub fn successors(liveness: &Liveness, view: View<'_>) -> Vec<MemberId> {
 
 /// Returns the best successor whose disk is below every threshold of retention.
 pub fn successor_with_room(liveness: &Liveness, view: View<'_>) -> Option<MemberId> {
-    let has_room =
-        |member: &MemberId| liveness.alive(view, *member).is_some_and(|heartbeat| heartbeat.has_room);
-    successors(liveness, view).into_iter().find(has_room)
+    best_successor(liveness, view, |heartbeat| heartbeat.has_room)
+}
+
+fn best_successor(
+    liveness: &Liveness,
+    view: View<'_>,
+    is_wanted: impl Fn(&Heartbeat) -> bool,
+) -> Option<MemberId> {
+    successors(liveness, view)
+        .into_iter()
+        .find(|member| liveness.alive(view, *member).is_some_and(&is_wanted))
 }
 
 /// Returns the member that should take over because the master's disk is full. One that is merely not full yet does not
@@ -156,9 +164,7 @@ fn relief(liveness: &Liveness, view: View<'_>) -> Option<MemberId> {
 
     // A report from before a burst says nothing about the room after it. Without a writable master, no log grows.
     let is_recent = |heartbeat: &Heartbeat| heartbeat.log >= full_at || !is_writable;
-    let has_room =
-        |member: &MemberId| liveness.alive(view, *member).is_some_and(|it| it.has_room && is_recent(it));
-    successors(liveness, view).into_iter().find(has_room)
+    best_successor(liveness, view, |heartbeat| heartbeat.has_room && is_recent(heartbeat))
 }
 
 /// Checks that a switchover on command would not be reversed for lack of space.
