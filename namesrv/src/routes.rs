@@ -122,6 +122,8 @@ struct LiveBroker {
     last_seen: Instant,
     timeout: Duration,
     data_version: DataVersion,
+    /// Whether it has registered all its topics since the table last dropped any.
+    has_all_topics: bool,
     connection: ConnectionId,
     /// The previous connection, if the broker registered again on a new one.
     superseded: Option<ConnectionId>,

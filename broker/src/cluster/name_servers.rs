@@ -1,6 +1,7 @@
-//! Registration with name servers: all topics at startup and every 30 s, changes immediately, and unregistration at
-//! shutdown. A name server that is removed from the list keeps getting registrations for a while, because clients still
-//! query it. A slave learns its master's address from the responses. See "Name servers" in docs/internals/protocol.md.
+//! Registration with name servers: all topics at startup, changes immediately, a renewal every 30 s, and unregistration
+//! at shutdown. A name server that is removed from the list keeps getting registrations for a while, because clients
+//! still query it. A slave learns its master's address from the responses. See "Name servers" in
+//! docs/internals/protocol.md.
 //!
 //! External name servers belong to a cluster that is being replaced. They get one listener's address and a separate
 //! permission, and are unregistered from without delay. They affect neither readiness nor a slave's choice of master.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::Broker;
 use broker::messaging::consumption::cascade;
@@ -446,13 +446,20 @@ struct Recorder {
     received: mpsc::UnboundedSender<(Vec<String>, Vec<String>)>,
     understands_parts: bool,
     knows: AtomicBool,
+    is_complete: AtomicBool,
 }
 
 impl Handler for Recorder {
     fn handle(&self, _: &remoting::Peer, request: &Request<'_>, reply: &mut Reply) {
         let Ok(body) = RegisterBrokerBody::decode(request.body) else { return };
         let was_registered = self.understands_parts.then(|| self.knows.swap(true, Relaxed));
-        reply.set_ext(RegisterBrokerReply { ha_server_addr: None, master_addr: None, was_registered });
+        let is_complete = self.understands_parts.then(|| self.is_complete.load(Relaxed));
+        reply.set_ext(RegisterBrokerReply {
+            ha_server_addr: None,
+            master_addr: None,
+            was_registered,
+            is_complete,
+        });
         let topics = body.topic_config_serialize_wrapper.topic_config_table.into_keys().collect();
         let _ = self.received.send((topics, body.gantry_part.unwrap_or_default().deleted));
     }
@@ -461,12 +468,20 @@ impl Handler for Recorder {
 type Registrations = mpsc::UnboundedReceiver<(Vec<String>, Vec<String>)>;
 
 /// Starts a member that has no name server yet, and a name server for it.
-async fn recorded(understands_parts: bool) -> (Member, String, Arc<Recorder>, Registrations) {
-    let member = Member::start(&[("registerNameServerPeriod", "60000")]).await;
+async fn recorded(
+    understands_parts: bool,
+    period: Duration,
+) -> (Member, String, Arc<Recorder>, Registrations) {
+    let member = Member::start(&[("registerNameServerPeriod", &period.as_millis().to_string())]).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     let (received, registrations) = mpsc::unbounded_channel();
-    let recorder = Arc::new(Recorder { received, understands_parts, knows: AtomicBool::new(false) });
+    let recorder = Arc::new(Recorder {
+        received,
+        understands_parts,
+        knows: AtomicBool::new(false),
+        is_complete: AtomicBool::new(true),
+    });
     let (service, stop) = (Arc::new(HandlerService(recorder.clone())), member.rest.stop.subscribe());
     tokio::spawn(remoting::serve(listener, service, remoting::Limits::default(), Arc::default(), stop));
     (member, addr, recorder, registrations)
@@ -490,7 +505,7 @@ async fn next(registrations: &mut Registrations) -> (Vec<String>, Vec<String>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topic_is_concerned() {
-    let (member, addr, recorder, mut received) = recorded(true).await;
+    let (member, addr, recorder, mut received) = recorded(true, Duration::from_secs(60)).await;
     member.set("namesrvAddr", &addr);
     let all = next(&mut received).await.0.len();
     member.broker.put_topic(topic("A")).unwrap();
@@ -506,8 +521,37 @@ async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_periodic_registration_lists_the_topics_only_for_a_name_server_that_may_lack_some() {
+    const PERIOD: Duration = Duration::from_secs(10);
+
+    let full_registrations = async |is_complete| {
+        let began = Instant::now();
+        let (member, addr, recorder, mut received) = recorded(true, PERIOD).await;
+        recorder.is_complete.store(is_complete, Relaxed);
+        member.set("namesrvAddr", &addr);
+        let all = next(&mut received).await.0.len();
+
+        let mut listed = Vec::new();
+        while began.elapsed() < PERIOD {
+            listed.push(with_deadline("the period ends", received.recv()).await.unwrap().0);
+        }
+
+        // A new topic is registered no earlier than what the period has started.
+        member.broker.put_topic(topic("A")).unwrap();
+        while !listed.iter().flatten().any(|name| name == "A") {
+            listed.push(next(&mut received).await.0);
+        }
+
+        member.stop().await;
+        listed.iter().filter(|topics| topics.len() >= all).count()
+    };
+
+    assert_eq!(tokio::join!(full_registrations(true), full_registrations(false)), (0, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn topics_that_exceed_a_frame_reach_any_name_server_and_are_not_sent_again_with_each_change() {
-    let (member, addr, _, mut received) = recorded(false).await;
+    let (member, addr, _, mut received) = recorded(false, Duration::from_secs(60)).await;
     let attributes = BTreeMap::from([("padding".to_owned(), "x".repeat(30_000))]);
     let large = |n| TopicConfig { attributes: attributes.clone(), ..topic(&format!("T{n}")) };
     member.broker.topics.put_all((0..570).map(large).collect(), 1).unwrap();

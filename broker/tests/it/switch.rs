@@ -67,7 +67,12 @@ impl Handler for NameServer {
         );
         if let Some((master, ha)) = group.get(&0).filter(|_| registration.broker_id != 0) {
             let (master_addr, ha_server_addr) = (Some(master.clone().into()), Some(ha.clone().into()));
-            reply.set_ext(RegisterBrokerReply { ha_server_addr, master_addr, was_registered: None });
+            reply.set_ext(RegisterBrokerReply {
+                ha_server_addr,
+                master_addr,
+                was_registered: None,
+                is_complete: None,
+            });
         }
     }
 }

@@ -38,6 +38,8 @@ pub struct Registered {
     pub order_topics: KvTable,
     /// Whether the broker was already registered. `None` if the name server does not support partial registrations.
     pub was_registered: Option<bool>,
+    /// Whether the name server confirms that a registration of all topics would change nothing.
+    pub is_complete: bool,
 }
 
 /// How long and how often to retry a route lookup on a name server that has just started.
@@ -103,6 +105,7 @@ pub async fn register_encoded(
         master_addr: reply.master_addr.map(Cow::into_owned),
         order_topics,
         was_registered: reply.was_registered,
+        is_complete: reply.is_complete == Some(true),
     })
 }
 

@@ -1,5 +1,5 @@
-//! Handler for broker registration (REGISTER_BROKER). A broker registers itself and its topics every 30 seconds and
-//! after every change.
+//! Handler for broker registration (REGISTER_BROKER). A broker registers every 30 seconds, and after every change of its
+//! topics.
 
 use std::error::Error;
 use std::time::{Duration, Instant};
@@ -43,8 +43,9 @@ pub fn handle(
     let body = decode_body(body, request.compressed, sender_version)
         .map_err(|error| ResponseError::BadBody(format!("Failed to decode RegisterBrokerBody: {error}")))?;
     let timeout_ms = request.heartbeat_timeout_millis;
+    let address = BrokerAddress::new(&request.cluster_name, &request.broker_addr);
     let registration = Registration {
-        address: BrokerAddress::new(&request.cluster_name, &request.broker_addr),
+        address: address.clone(),
         broker_name: request.broker_name.to_string(),
         broker_id: request.broker_id,
         ha_addr: request.ha_server_addr.to_string(),
@@ -64,13 +65,18 @@ pub fn handle(
     server.track_connection(peer);
     let registered = server.routes.write().register(registration, &live.rules, now)?;
 
-    let mut reply =
-        RegisterBrokerReply { ha_server_addr: None, master_addr: None, was_registered: Some(true) };
+    let mut reply = RegisterBrokerReply {
+        ha_server_addr: None,
+        master_addr: None,
+        was_registered: Some(true),
+        is_complete: None,
+    };
     let RegisterBroker { cluster_name, broker_name, broker_id, broker_addr, .. } = request;
     match registered {
         Registered::Accepted { is_new, master, change } => {
             server.administrators.set(&server.access, peer.id, request.administrators.as_deref());
             reply.was_registered = Some(!is_new);
+            reply.is_complete = Some(server.routes.read().is_complete(&address, broker_name, &live.rules));
             if is_new {
                 info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker registered");
             }

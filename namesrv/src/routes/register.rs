@@ -12,7 +12,7 @@ use protocol::listeners::ListenerAddresses;
 use super::queue_lists::{RegisteredLists, read_lists};
 use super::{
     BrokerAddress, ConnectionId, DEFAULT_HEARTBEAT_TIMEOUT, HostedTopic, LiveBroker, MinBrokerIdChange,
-    Routes, Rules,
+    Routes, Rules, has_no_master,
 };
 
 /// The content of a broker's registration.
@@ -129,13 +129,14 @@ impl Routes {
 
         self.clusters.entry(address.cluster.clone()).or_default().insert(broker_name.clone());
         let previous_min = self.join_group(&registration);
+        let had_id = holder.as_ref() == Some(&address.addr);
         if registration.forwards && self.awaits_master(&self.brokers[broker_name]) {
             self.complete_topics(&registration, lists);
         } else {
             // A successor may have registered its data version as a slave, whose topics were ignored.
-            self.apply_topics(&registration, lists, holder.as_ref() != Some(&address.addr), rules);
+            self.apply_topics(&registration, lists, !had_id, rules);
         }
-        let is_new = self.set_live(&registration, now);
+        let is_new = self.set_live(&registration, had_id, now);
 
         let group = &self.brokers[broker_name];
         let lower = previous_min.is_some_and(|min| *broker_id < min);
@@ -145,6 +146,17 @@ impl Routes {
             change: (lower && rules.notify_min_broker_id_changed)
                 .then(|| min_id_change_on_join(group, &registration)),
         })
+    }
+
+    /// Returns whether it would change nothing if a broker that registers its changes registered all its topics again.
+    #[must_use]
+    pub fn is_complete(&self, address: &BrokerAddress, broker_name: &str, rules: &Rules) -> bool {
+        // The topics of slaves were ignored, and count once the master is gone.
+        let has_master = self.brokers.get(broker_name).is_some_and(|group| !has_no_master(group));
+        let has_all_topics = self.live.get(address).is_some_and(|live| live.has_all_topics);
+
+        // That rule finds the topics to remove only in a complete list.
+        has_master && has_all_topics && !rules.delete_topic_with_broker_registration
     }
 
     /// Returns whether `version` differs from the data version that the broker registered with (QUERY_DATA_VERSION).
@@ -275,7 +287,7 @@ impl Routes {
         }
     }
 
-    fn set_live(&mut self, registration: &Registration, now: Instant) -> bool {
+    fn set_live(&mut self, registration: &Registration, had_id: bool, now: Instant) -> bool {
         let address = &registration.address;
         match &registration.filter_servers {
             Some(servers) if servers.is_empty() => _ = self.filter_servers.remove(address),
@@ -287,7 +299,12 @@ impl Routes {
         let superseded = before.and_then(|live| {
             if live.connection == registration.connection { live.superseded } else { Some(live.connection) }
         });
+
+        // If a later frame fails, the broker begins again with the first.
+        let lists_all = registration.part.as_ref().is_none_or(|part| part.from.as_deref() == Some(""));
+        let had_all = had_id && before.is_some_and(|live| live.has_all_topics);
         let live = LiveBroker {
+            has_all_topics: lists_all || had_all,
             registered_at: before.map_or(now, |live| live.registered_at),
             superseded,
             last_seen: now,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use protocol::bodies::data_version::DataVersion;
+use protocol::bodies::register_broker::Part;
 use protocol::bodies::route::{BrokerData, QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{TopicConfig, TopicConfigAndMappingSerializeWrapper};
 use protocol::bodies::topic_list::TopicList;
@@ -269,6 +270,41 @@ fn heartbeat_resets_the_timeout() {
     routes.touch(&BrokerAddress::new("C", "unknown:1"), start);
     assert_eq!(routes.expire(&PLAIN, start + Duration::from_secs(220)), []);
     assert_eq!(routes.expire(&PLAIN, start + Duration::from_secs(221)).len(), 1);
+}
+
+#[test]
+fn a_broker_registers_all_topics_again_whenever_the_table_may_differ_from_them() {
+    let now = Instant::now();
+    let master = broker("a", 0, "a0:1");
+    let slave = broker("a", 1, "a1:1");
+    let with_part = |whole: &Registration, from: Option<&str>| Registration {
+        topics: topics(1, &[]),
+        part: Some(Part { from: from.map(str::to_owned), ..Part::default() }),
+        ..whole.clone()
+    };
+    let is_complete_after = |routes: &mut Routes, registration: Registration| {
+        let address = registration.address.clone();
+        routes.register(registration, &PLAIN, now).unwrap();
+        routes.is_complete(&address, "a", &PLAIN)
+    };
+
+    let mut routes = table(&PLAIN, [master.clone(), slave.clone()]);
+    assert!(is_complete_after(&mut routes, with_part(&master, None)));
+    assert!(is_complete_after(&mut routes, with_part(&slave, None)));
+    let removing = Rules { delete_topic_with_broker_registration: true, ..PLAIN };
+    assert!(!routes.is_complete(&master.address, "a", &removing));
+
+    routes.delete_topic("T1", None);
+    assert!(!is_complete_after(&mut routes, with_part(&master, None)));
+    assert!(!is_complete_after(&mut routes, with_part(&master, Some("T2"))), "a later frame");
+    assert!(is_complete_after(&mut routes, with_part(&master, Some(""))), "the first frame");
+
+    routes.register(broker("a", 0, "other:1"), &PLAIN, now).unwrap();
+    assert!(!is_complete_after(&mut routes, with_part(&master, None)), "another broker had its id");
+    assert!(is_complete_after(&mut routes, master.clone()));
+
+    routes.connection_closed(master.connection, &PLAIN);
+    assert!(!is_complete_after(&mut routes, slave), "the group has no master");
 }
 
 #[test]

@@ -40,6 +40,9 @@ impl Routes {
 
     /// Removes a topic from the table, in all clusters or in one.
     pub fn delete_topic(&mut self, topic: &str, cluster: Option<&str>) {
+        // A broker that still has the topic brings it back with its next periodic registration.
+        self.live.values_mut().for_each(|live| live.has_all_topics = false);
+
         let Some(cluster) = cluster else {
             self.topics.remove(topic);
             return;

@@ -111,6 +111,14 @@ struct Connected {
     last: Option<Sent>,
 }
 
+/// The topics that a registration lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// Those that changed since the last registration, if that is possible.
+    Changes,
+    All,
+}
+
 /// Summary of a completed registration.
 struct Sent {
     scope: Scope,
@@ -364,19 +372,39 @@ impl Connected {
         Ok(registered)
     }
 
-    /// Sends only the changed topics if possible, otherwise all of them.
+    /// Sends the changed topics. Once per period, it sends all to a name server that may lack some.
     async fn register(
         &mut self,
         context: &NameServerContext,
         registration: &Registration,
         period: u64,
     ) -> Result<(Registered, u64), String> {
+        let is_periodic = self.last.as_ref().is_none_or(|last| last.period != period);
+        let can_confirm = self.last.as_ref().is_some_and(|last| last.supports_parts);
+
+        if can_confirm || !is_periodic {
+            let (registered, generation) = self.send(context, registration, period, Extent::Changes).await?;
+            if registered.is_complete || !is_periodic {
+                return Ok((registered, generation));
+            }
+        }
+
+        self.send(context, registration, period, Extent::All).await
+    }
+
+    async fn send(
+        &mut self,
+        context: &NameServerContext,
+        registration: &Registration,
+        period: u64,
+        extent: Extent,
+    ) -> Result<(Registered, u64), String> {
         let header = registration.header(&context.config);
         let scope = &registration.scope;
         let last = self.last.take();
         let supports_parts = last.as_ref().is_some_and(|last| last.supports_parts);
         let last = last.filter(|last| last.scope == *scope);
-        let since = last.as_ref().filter(|last| last.is_incremental && last.period == period);
+        let since = last.as_ref().filter(|last| last.is_incremental && extent == Extent::Changes);
 
         let frames = blocking(|| {
             let changes = since.and_then(|last| context.topics.changes_since(last.generation));

@@ -56,6 +56,8 @@ headers! {
         master_addr: Option<Cow<'a, str>> = "masterAddr",
         /// Gantry extension, from name servers that understand partial registrations: whether the broker was registered already.
         was_registered: Option<bool> = "gantryWasRegistered",
+        /// Gantry extension: whether a registration of all topics would change nothing.
+        is_complete: Option<bool> = "gantryIsComplete",
     }
 
     /// UNREGISTER_BROKER (104) and QUERY_DATA_VERSION (322).
