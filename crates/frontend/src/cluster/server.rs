@@ -417,3 +417,26 @@ fn is_long_poll(code: RequestCode) -> bool {
             | RequestCode::MQTT_LEASE
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_the_frontend_is_not_the_silence_of_a_master() {
+        let unresponsive = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = Server::new(&unresponsive.local_addr().unwrap().to_string(), &ClientOptions::default());
+        let mut check = std::pin::pin!(server.check(|| ()));
+        let mut health_after = async |time| {
+            advance(time).await;
+            assert!(futures::poll!(&mut check).is_pending());
+            server.health()
+        };
+
+        assert_eq!(health_after(Duration::ZERO).await, Health::Alive);
+        assert_eq!(health_after(MAX_SILENCE + CHECK_INTERVAL).await, Health::Alive, "its timer is late");
+        assert_eq!(health_after(MAX_SILENCE - CHECK_INTERVAL / 2).await, Health::Silent);
+    }
+}
