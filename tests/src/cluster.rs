@@ -212,14 +212,33 @@ impl Cluster {
 
     /// Returns the process of the member that the first name server has as a group's master now.
     pub fn routed_master(&self, group: u32) -> Option<Process> {
-        let mut connection = Connection::connect(&self.name_server(0)).ok()?;
-        let response = connection.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"").ok()?;
-        let groups = ClusterInfo::decode(&response.body).ok()?.broker_addr_table;
+        let groups = self.cluster_info(0)?.broker_addr_table;
         let masters: Vec<&String> =
             groups.values().filter_map(|group| group.broker_addrs.get(&MASTER_ID)).collect();
         let ordinal =
             (0..self.replicas).find(|ordinal| masters.contains(&&self.member_addr(group, *ordinal)))?;
         self.process(&self.member(group, ordinal))
+    }
+
+    /// Waits until every name server lists every broker. One that has just started serves the routes of the brokers
+    /// that have registered so far.
+    pub fn wait_registered(&self) {
+        let (groups, replicas) = self.topology();
+        let name_servers = self.members.iter().filter(|member| member.contains("-namesrv-")).count();
+
+        for index in 0..name_servers as u32 {
+            until(&format!("name server {index} to list all brokers"), || {
+                let listed = self.cluster_info(index)?.broker_addr_table;
+                let brokers: usize = listed.values().map(|group| group.broker_addrs.len()).sum();
+                (brokers as u32 == groups * replicas).then_some(())
+            });
+        }
+    }
+
+    fn cluster_info(&self, name_server: u32) -> Option<ClusterInfo> {
+        let mut connection = Connection::connect(&self.name_server(name_server)).ok()?;
+        let response = connection.call(RequestCode::GET_BROKER_CLUSTER_INFO, &Fields(&[]), b"").ok()?;
+        ClusterInfo::decode(&response.body).ok()
     }
 
     /// Returns how many broker groups there are, and how many members each has.

@@ -35,6 +35,7 @@ impl ClusterCli {
     fn start(name: &str) -> ClusterCli {
         let options = Options { name_servers: 2, groups: 2, replicas: 2, ..Options::default() };
         let cli = ClusterCli(Cluster::start(name, &options));
+        cli.0.wait_registered();
         cli.wait_until_healthy();
         cli
     }
@@ -50,6 +51,7 @@ impl ClusterCli {
         then();
         self.0.gantry().signal(Signal::CONT);
         self.0.wait_ready(member);
+        self.0.wait_registered();
         self.wait_until_healthy();
     }
 

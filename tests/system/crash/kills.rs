@@ -116,12 +116,15 @@ fn committed_offsets_and_queue_ends_survive_a_kill() {
     assert_eq!(ledger.judge(&addr, TOPIC, 1).violations, Vec::<String>::new());
 }
 
-/// Returns whether a file in the broker's config directory contains the group and the offset.
+/// Returns whether the broker's table of offsets has a group's offset in the first queue.
 fn is_offset_persisted(cluster: &Cluster, broker: &str, group: &str, offset: i64) -> bool {
-    let dir = cluster.data().join(broker).join("store/config");
-    let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut texts = files.filter_map(|file| std::fs::read_to_string(file.path()).ok());
-    texts.any(|text| text.contains(&format!("{TOPIC}@{group}")) && text.contains(&offset.to_string()))
+    let table = cluster.data().join(broker).join("store/config/offsets.jsonl");
+    let text = std::fs::read_to_string(table).unwrap_or_default();
+
+    // A broker discards a line without its end.
+    let complete = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    let mut entries = complete.map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON"));
+    entries.any(|entry| entry["k"] == format!("{TOPIC}@{group}") && entry["v"]["0"] == offset)
 }
 
 #[test]
