@@ -34,6 +34,8 @@ const SNAPSHOT_SLACK_BYTES: usize = 64 << 10;
 /// A new snapshot is written when the log has grown by this many bytes or by a segment, so that retention does not
 /// delete the only one.
 const MAX_SNAPSHOT_DISTANCE: u64 = 256 << 20;
+/// The log must also grow by this many times the last snapshot, or large snapshots would fill the disk.
+const MIN_GROWTH_PER_SNAPSHOT: u64 = 4;
 
 /// Topic, group, queue.
 pub type Key = (String, String, u32);
@@ -66,6 +68,8 @@ pub struct Journal {
     base_physical: Option<u64>,
     /// Bytes of deltas that may be written before the next snapshot.
     delta_budget: usize,
+    /// The end of the log beyond which the next snapshot is due.
+    due_physical: u64,
 }
 
 impl Journal {
@@ -108,9 +112,8 @@ impl Journal {
 
     /// Returns whether the next checkpoint must be a snapshot.
     pub fn needs_snapshot(&self, store: &Store) -> bool {
-        let max_distance = MAX_SNAPSHOT_DISTANCE.min(store.segment_bytes());
-        let is_far = |at: u64| at < store.begin() || store.written() > at + max_distance;
-        self.delta_budget == 0 || self.base_physical.is_none_or(is_far)
+        let has_base = self.base_physical.is_some_and(|at| at >= store.begin());
+        !has_base || self.delta_budget == 0 || store.written() > self.due_physical
     }
 
     /// Appends a checkpoint.
@@ -141,17 +144,16 @@ impl Journal {
         }
 
         *self = if is_snapshot {
+            let usual_distance = MAX_SNAPSHOT_DISTANCE.min(replica.store.segment_bytes());
+            let distance = usual_distance.max(MIN_GROWTH_PER_SNAPSHOT * text.len() as u64);
             Journal {
+                due_physical: replica.store.written() + distance,
                 base: Some(first),
                 base_physical: Some(physical),
                 delta_budget: text.len() + SNAPSHOT_SLACK_BYTES,
             }
         } else {
-            Journal {
-                base: self.base,
-                base_physical,
-                delta_budget: self.delta_budget.saturating_sub(text.len()),
-            }
+            Journal { base_physical, delta_budget: self.delta_budget.saturating_sub(text.len()), ..*self }
         };
         Ok(())
     }
@@ -183,5 +185,39 @@ fn replay(states: &mut BTreeMap<Key, QueueState>, key: Key, change: Change) {
         (Change::Whole(delta), _) => states.entry(key).or_default().apply(delta),
         (Change::Part(delta), Some(state)) => states.entry(key).or_insert(state).apply(delta),
         (Change::Part(_), None) | (Change::Gone, _) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use store::disk::memory::MemoryDisk;
+
+    use super::*;
+    use crate::testing::broker;
+
+    #[test]
+    fn snapshots_that_exceed_a_segment_remain_a_small_part_of_the_log() {
+        const SEGMENT_BYTES: u64 = 1 << 20;
+        let dir = tempfile::tempdir().unwrap();
+        let settings = [("mappedFileSizeCommitLog", "1MiB"), ("maxMessageSize", "256KiB")];
+        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &settings);
+        let store = &broker.store;
+        let write = |journal: &mut Journal, bytes: u64| {
+            let row = (("T".repeat(bytes as usize), "G".to_owned(), 0), Change::Gone);
+            journal.write(&broker, store.role_generation(), &[row], true).unwrap();
+        };
+
+        for (snapshot_bytes, expected_segments) in [(100, 1), (3 * SEGMENT_BYTES / 2, 6)] {
+            let mut journal = Journal::default();
+            write(&mut journal, snapshot_bytes);
+
+            let end = store.written();
+            while !journal.needs_snapshot(store) {
+                write(&mut Journal::default(), SEGMENT_BYTES / 8);
+            }
+            assert_eq!((store.written() - end) / SEGMENT_BYTES, expected_segments, "{snapshot_bytes} bytes");
+        }
     }
 }
