@@ -118,8 +118,10 @@ impl Mqtt {
         self.with_state(catalog, |_, state| {
             let recorded = state.sessions().filter_map(|session| queries::first_unread(session, name)).min();
 
-            let subscribed = state.sessions().filter(|session| !session.state.subscriptions.is_empty());
-            let positions = subscribed.map(|session| &session.state.positions);
+            // A shared subscription is a consumer group, whose offsets say what it has read.
+            let states = state.sessions().map(|session| &session.state);
+            let subscribed = states.filter(|state| state.subscriptions.iter().any(|it| it.share.is_none()));
+            let positions = subscribed.map(|state| &state.positions);
             let since_ms = positions.filter(|it| it.offset(name).is_none()).map(|it| it.since_ms).min();
             let by_time = since_ms.map(|ms| catalog.store.segment_at_time(ms));
 

@@ -258,9 +258,12 @@ fn a_session_holds_the_log_before_it_has_recorded_a_position() {
     home.write(0, vec![connect(1, "a", "", "")]);
     assert_eq!(holder(&home), None);
 
-    let subscription = Box::new(Subscription { filter: "t/#".into(), ..Subscription::default() });
-    home.write(0, vec![Entry { connection: 1, action: Action::Subscribe { subscription } }]);
-    assert_eq!(holder(&home), Some((0, unread::Holder::MqttSession)));
+    // A shared subscription is a consumer group, and does not move the session's position.
+    for (filter, expected) in [("$share/g/t/#", None), ("t/#", Some((0, unread::Holder::MqttSession)))] {
+        let subscription = Box::new(Subscription { filter: filter.into(), ..Subscription::default() });
+        home.write(0, vec![Entry { connection: 1, action: Action::Subscribe { subscription } }]);
+        assert_eq!(holder(&home), expected, "{filter}");
+    }
 }
 
 #[test]
