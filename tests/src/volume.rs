@@ -20,6 +20,11 @@ impl Volume {
         Volume(dir.to_owned())
     }
 
+    /// Changes its size while it is in use.
+    pub fn resize(&self, size_mib: u32) {
+        output(Command::new("mount").args(["-o", &format!("remount,size={size_mib}m")]).arg(&self.0));
+    }
+
     /// Returns how full it is, rounded down.
     pub fn used_percent(&self) -> u64 {
         let disk = rustix::fs::statvfs(&self.0).expect("the volume is mounted");

@@ -51,7 +51,8 @@ pub enum Keep {
     /// Retain everything from this physical offset, the start of the master's log, unless deletion is forced by disk
     /// usage.
     From(u64),
-    /// Retain unexpired segments at any disk usage, because another replica has space and can become the master.
+    /// Retain unexpired segments that may be unread at any disk usage, because another replica has space and can become
+    /// the master.
     Unexpired,
 }
 
@@ -106,11 +107,13 @@ pub fn decide_removal(
     policy: &RetentionPolicy,
 ) -> Vec<u64> {
     let Protected { hold, keep, unread } = protected;
-    let early_end = match keep {
-        Keep::Unexpired => 0,
-        _ if policy.deletes_unexpired && used_percent >= policy.force_percent => u64::MAX,
-        _ if used_percent >= policy.consumed_percent() => unread,
-        _ => 0,
+    let may_delete_unread = policy.deletes_unexpired && keep != Keep::Unexpired;
+    let early_end = if may_delete_unread && used_percent >= policy.force_percent {
+        u64::MAX
+    } else if used_percent >= policy.consumed_percent() {
+        unread
+    } else {
+        0
     };
 
     let mut removable = sealed.iter().take_while(|s| s.end <= hold).peekable();
@@ -185,11 +188,14 @@ mod tests {
         let consumed = Protected { unread: 3, ..free };
         assert_eq!(early(consumed, 84), [2], "and what is consumed");
         assert_eq!(early(Protected { keep: Keep::From(0), ..consumed }, 85), [2]);
+        assert_eq!(early(Protected { keep: Keep::Unexpired, ..consumed }, 84), [2], "whoever else has room");
+        let spared =
+            decide_removal(&sealed[2..], Protected { keep: Keep::Unexpired, ..free }, day, 99, &policy);
+        assert_eq!(spared, [] as [u64; 0], "unread messages stay while another replica has room");
         let kept = [
             ("there is room", consumed, 83),
             ("unread", Protected { unread: 2, ..free }, 99),
             ("scheduled", Protected { hold: 2, ..consumed }, 99),
-            ("another replica has room", Protected { keep: Keep::Unexpired, ..consumed }, 99),
         ];
         for (why, protected, used) in kept {
             assert_eq!(early(protected, used), [] as [u64; 0], "{why}");

@@ -140,7 +140,7 @@ pub struct Assignment {
     pub unfit: BTreeSet<MemberId>,
     /// For a master: the members that could take over, the best first.
     pub successors: Vec<MemberId>,
-    /// For a master: a successor has free disk space, so the master does not delete messages before they expire.
+    /// For a master: a successor has free disk space, so the master does not delete unread messages before they expire.
     pub successor_has_room: bool,
     /// For a master: it may lack messages that an earlier master has delivered.
     pub possible_loss: bool,

@@ -136,6 +136,26 @@ fn sends_leave_the_reserve_and_resume_when_the_slowest_consumer_group_has_caught
 }
 
 #[test]
+fn a_master_whose_consumers_keep_up_stays_although_a_slave_has_a_larger_disk() {
+    if !isolate_mounts() {
+        return;
+    }
+    let replicas = Replicas::start(0);
+    let master = replicas.group.wait_healthy();
+    replicas.volumes[replicas.group.next(master)].resize(4 * DISK_MIB);
+    let mut wire = Wire::to(&replicas.master().addr());
+
+    for sent in 1..=i64::from(DISK_MIB << 20) * 3 / 2 / BULK_BYTES as i64 {
+        until("a send", || send_bulk(&mut wire).code == ResponseCode::SUCCESS);
+        commit_bulk(&mut wire, "current", sent);
+
+        // A burst could fill the disk between two passes of retention.
+        until("the master to delete consumed messages", || replicas.volumes[master].used_percent() < 87);
+    }
+    assert_eq!(replicas.group.wait_healthy(), master);
+}
+
+#[test]
 fn consumers_administrators_and_elections_work_while_sends_are_rejected() {
     if !isolate_mounts() {
         return;
