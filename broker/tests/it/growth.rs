@@ -186,6 +186,27 @@ async fn a_slave_sends_its_commits_to_the_master_without_copying_the_offsets() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_offset_that_a_slave_has_fetched_does_not_outlast_the_log_that_it_refers_to() {
+    let dirs = [tempdir().unwrap(), tempdir().unwrap()];
+    let master = Member::start(dirs[0].path(), &[]).await;
+    create_topic(&master.broker, "T");
+    let slave = Member::start(dirs[1].path(), &SLAVE).await;
+    slave.set_master(master.addr, master.ha);
+    slave.wait_caught_up(&master).await;
+
+    create_topic(&master.broker, "Later");
+    let end = master.broker.store.written();
+    master.broker.offsets.set("G", "T", 0, 5);
+    slave.broker.commit_offset("G", "T", 0, 3).unwrap();
+    until("the commit is settled", || slave.link().local_offsets.is_empty()).await;
+    assert!(slave.link().applied.is_current());
+
+    // An unclean election continues the log from before the offset was fetched.
+    slave.link().applied.on_log_continued(end - 1);
+    assert!(!slave.link().applied.is_current());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_promoted_slave_logs_its_own_commits_but_nothing_that_it_has_replicated() {
     let dir = tempdir().unwrap();
     let member = Member::start(dir.path(), &[]).await;

@@ -32,6 +32,8 @@ struct Push<'a> {
 pub(crate) async fn settle(catalog: &Catalog, link: &SlaveLink, client: &Client) -> Result<(), RequestError> {
     let local = link.local_offsets.all();
     let master_offsets = query(client, &local).await?;
+    // They may point past this slave's log, which another master may continue with other messages.
+    link.applied.on_fetched(replica::log_bounds(client).await?.end);
     push(catalog, client, &local, &master_offsets).await?;
 
     for (key, mut queues) in master_offsets {

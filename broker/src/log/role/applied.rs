@@ -67,6 +67,11 @@ impl Applied {
         self.set_current(true);
     }
 
+    /// Records that entries were fetched from a master whose log then ended at `end`.
+    pub fn on_fetched(&self, end: u64) {
+        self.copied_to.fetch_max(end, Ordering::SeqCst);
+    }
+
     /// Checks the tables against a log that another master continues from `end`. A copy may have brought later changes.
     pub fn on_log_continued(&self, end: u64) {
         if end < self.copied_to.swap(0, Ordering::SeqCst) {
