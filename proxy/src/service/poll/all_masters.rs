@@ -35,6 +35,7 @@ pub async fn run(pop: Box<Pop>, call: Arc<Call>, mut result_tx: ResultSender) {
         pops: FuturesUnordered::new(),
         pending: Vec::new(),
         awaited: None,
+        ended: None,
     };
     let result = tokio::select! {
         biased;
@@ -60,6 +61,8 @@ struct Receive<'a> {
     pending: Vec<&'a str>,
     /// The latest of them, and until when no other pop is started.
     awaited: Option<(&'a str, Instant)>,
+    /// A pop that has left `pops`, and whose outcome is not handled yet.
+    ended: Option<(&'a str, Result<Outcome>)>,
 }
 
 impl<'a> Receive<'a> {
@@ -79,8 +82,15 @@ impl<'a> Receive<'a> {
                 Ok(Outcome::Skipped) => continue,
                 Ok(Outcome::NeedsMemory(bytes)) => {
                     was_reached = true;
-                    let Some(claim) = Box::pin(pop.wait_for_memory(self.call, bytes)).await? else { break };
-                    self.start_pop(broker, Some(claim));
+                    tokio::select! {
+                        biased;
+                        // A slow pop may hold the memory that this one needs. The master stays ready meanwhile.
+                        Some(slow) = self.pops.next() => self.ended = Some(slow),
+                        claim = Box::pin(pop.wait_for_memory(self.call, bytes)) => {
+                            let Some(claim) = claim? else { break };
+                            self.start_pop(broker, Some(claim));
+                        }
+                    }
                     continue;
                 }
                 Ok(Outcome::Empty | Outcome::Failed(Failure::NoResponse(_))) => was_reached = true,
@@ -100,6 +110,12 @@ impl<'a> Receive<'a> {
     /// Pops from ready masters, and returns the first outcome. `None` when the poll time has ended.
     async fn next_outcome(&mut self) -> Option<(&'a str, Result<Outcome>)> {
         loop {
+            if let Some((broker, outcome)) = self.ended.take() {
+                self.pending.retain(|pending| *pending != broker);
+                self.awaited.take_if(|(awaited, _)| *awaited == broker);
+                return Some((broker, outcome));
+            }
+
             let is_ready = |broker: &&str| !self.pending.contains(broker) && self.watch.is_ready(broker);
             if self.awaited.is_none()
                 && Instant::now() < self.pop.poll_end + GRACE_PERIOD
@@ -109,11 +125,7 @@ impl<'a> Receive<'a> {
             }
             tokio::select! {
                 biased;
-                Some((broker, outcome)) = self.pops.next() => {
-                    self.pending.retain(|pending| *pending != broker);
-                    self.awaited.take_if(|(awaited, _)| *awaited == broker);
-                    return Some((broker, outcome));
-                }
+                Some(ended) = self.pops.next() => self.ended = Some(ended),
                 () = sleep_until(self.awaited.map_or(self.pop.poll_end, |(_, until)| until)) => {
                     let (slow, _) = self.awaited.take()?;
                     // Other receives skip this master until it responds to the notification.
