@@ -313,7 +313,7 @@ impl Running {
                     bytes: self.bytes.clone(),
                     broker: broker.clone(),
                     position,
-                    needed_bytes: None,
+                    large_batch: None,
                 };
                 self.readers.spawn(reader.run(self.feed.add_reader()));
                 self.sources.insert((broker.clone(), position.map_or(0, |(queue, _)| queue)));

@@ -61,8 +61,16 @@ pub struct Reader {
     pub broker: String,
     /// The queue id and next offset of a pull reader; `None` for POP.
     pub position: Option<(i32, i64)>,
-    /// Set if the next messages are large: the memory to reserve before they are fetched.
-    pub needed_bytes: Option<usize>,
+    /// Set if the next messages are a large response.
+    pub large_batch: Option<LargeBatch>,
+}
+
+/// Messages that are fetched only with memory for them.
+#[derive(Clone, Copy)]
+pub struct LargeBatch {
+    /// How many were requested.
+    messages: usize,
+    bytes: usize,
 }
 
 impl Reader {
@@ -118,7 +126,7 @@ impl Reader {
     /// Fetches messages into the feed. Returns whether more may be available.
     async fn fetch(&mut self, wanted: Demand, holder: &Holder) -> Result<bool> {
         self.bytes.try_acquire(0)?;
-        let max_messages = wanted.messages.min(MAX_MESSAGES as usize);
+        let mut max_messages = wanted.messages.min(MAX_MESSAGES as usize);
         let missing = self.feed.missing_records(max_messages.min(MAX_RELOADS));
         if !missing.is_empty() {
             join_all(Vec::from_iter(missing.into_iter().map(|(number, at)| self.reload(number, at)))).await;
@@ -128,13 +136,20 @@ impl Reader {
             self.refresh_max_retries().await?;
         }
 
-        if self.needed_bytes.is_some() && self.gateway.is_half_full() {
-            let has_memory = self.wait_for_memory().await;
-            // Another gateway may have taken the large messages meanwhile.
-            self.needed_bytes.take_if(|_| !has_memory);
-            return Ok(has_memory);
+        match self.large_batch.take_if(|_| self.gateway.is_half_full()) {
+            Some(large @ LargeBatch { messages: 1, .. }) => {
+                let has_memory = self.wait_for_memory().await;
+                // Another gateway may have taken the large message meanwhile.
+                self.large_batch = has_memory.then_some(large);
+                return Ok(has_memory);
+            }
+            // Others may keep the memory for a long time, and fewer messages may need none.
+            Some(LargeBatch { messages, bytes }) => {
+                max_messages = (messages * MAX_SMALL_BYTES / bytes).clamp(1, max_messages);
+            }
+            None => {}
         }
-        let reserved = self.needed_bytes.take();
+        let reserved = self.large_batch.take().map(|large| large.bytes);
         let _permit = reserved.map(|bytes| self.bytes.force_acquire(bytes));
         let max_bytes = reserved.unwrap_or(MAX_SMALL_BYTES);
 
@@ -143,8 +158,9 @@ impl Reader {
         // A pull has no limit, but consumes nothing, so it can be repeated.
         let repeats_pull =
             self.position.is_some() && response.body.len() > max_bytes && self.gateway.is_half_full();
-        self.needed_bytes = if repeats_pull { Some(response.body.len()) } else { needed_bytes(&response) };
-        if self.needed_bytes.is_some() {
+        let needed = if repeats_pull { Some(response.body.len()) } else { needed_bytes(&response) };
+        self.large_batch = needed.map(|bytes| LargeBatch { messages: max_messages, bytes });
+        if self.large_batch.is_some() {
             return Ok(true);
         }
 
