@@ -10,6 +10,7 @@ use protocol::header::Serialization;
 use protocol::requests::Fields;
 use proxy::grpc::client::Channel;
 use proxy::v2::{Code, ReceiveMessageResponse};
+use rustix::process::Signal;
 use testkit::wait::{DEADLINE, until};
 use tests::amqp::*;
 use tests::cluster::Cluster;
@@ -119,6 +120,29 @@ fn an_amqp_consumer_gets_its_messages_in_order_after_a_lack_of_memory() {
 }
 
 #[test]
+fn an_amqp_consumer_gets_small_messages_while_others_use_the_memory_for_large_ones() {
+    const WINDOW: &[u8] = b"\x70\0\x01\0\0";
+    let fixture = Fixture::with_cluster(start_cluster(), &[BUFFERS, MAX_SIZE]);
+    let mut publisher = fixture.client();
+    publisher.write(&bytes(message("t", vec![0; 10 * MIB]))[..9 * MIB]);
+    until("half of the memory to be used", || fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64);
+
+    // Together, they are a large response.
+    let markers = ["<1>", "<2>", "<3>", "<4>", "<5>"];
+    let mut producer = Connection::connect(&fixture.cluster.broker(0)).unwrap();
+    for marker in markers {
+        producer.write(&send_request("", &[marker.as_bytes(), &[7; 30_000]].concat())).unwrap();
+        assert_eq!(producer.receive().unwrap().1.code, ResponseCode::SUCCESS);
+    }
+
+    let source = list(0x28, &[&text("t")]);
+    let mut consumer = amqp_link(&fixture, 0, &attach("link", ZERO, YES, &source, NULL));
+    consumer.write_all(&frame(0, &list(0x13, &[ZERO, WINDOW, ZERO, MANY, ZERO, ZERO, MANY]))).unwrap();
+    assert_eq!(read_markers(&mut consumer, &markers), markers);
+    assert!(fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64, "the publisher has lost its memory");
+}
+
+#[test]
 fn shared_mqtt_subscriptions_pop_only_what_they_have_memory_for() {
     const GROUPS: usize = 4;
     // More than the subscribers' half of the memory, and than the kernel's buffers take.
@@ -185,6 +209,64 @@ async fn a_receive_from_several_broker_groups_gets_a_large_message_without_a_pol
     let is_received = async || consume(&consumer, "g", Duration::ZERO).await == Ok(LARGE);
     testkit::wait::asynchronous::until_within("the message", DEADLINE, is_received).await;
     assert_nothing_was_released(&fixture.cluster);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receive_that_waits_for_memory_returns_the_message_of_its_slow_pop() {
+    let cluster = Cluster::start("small", &Options { groups: 2, config: &[SEGMENTS], ..Options::default() });
+    until("the masters", || cluster.routed_master(0).and(cluster.routed_master(1)));
+    [0, 1].into_iter().for_each(|group| store(&cluster.broker(group), "t", 100));
+    let settings = [BUFFERS, ("grpcClientConsumerMinLongPollingTimeoutMillis", "0")];
+    let proxy = Proxy::start(&cluster.name_server(0), &settings);
+    let stalled = idle_consumer(&proxy, "stalled").await;
+    let healthy = idle_consumer(&proxy, "healthy").await;
+
+    // The stalled stream has the memory, so the receive learns of the message but cannot pop it yet.
+    store(&cluster.broker(0), "t", LARGE);
+    let unread = stalled.start("ReceiveMessage", receive_request("stalled", DEADLINE)).await.unwrap();
+    let receive = tokio::spawn(async move {
+        loop {
+            match consume(&healthy, "healthy", DEADLINE).await {
+                // One of those that have created the topic.
+                Ok(..LARGE) => {}
+                result => return result,
+            }
+        }
+    });
+    tokio::time::sleep(Duration::from_secs(1)).await;
+
+    // The pop that gets the memory hangs, and the next one finds a large message too.
+    let slow = cluster.process(&cluster.broker_member(0)).unwrap();
+    store(&cluster.broker(1), "t", LARGE);
+    slow.signal(Signal::STOP);
+    drop((unread, stalled));
+    tokio::time::sleep(Duration::from_secs(2)).await;
+
+    slow.signal(Signal::CONT);
+    assert_eq!(receive.await.unwrap(), Ok(LARGE));
+}
+
+#[test]
+fn a_client_that_stalls_behind_the_remoting_port_does_not_keep_the_memory_of_its_broker() {
+    let config = [SEGMENTS, BUFFERS, ("writeTimeoutMillis", "3600000")];
+    let cluster = Cluster::start("small", &Options { config: &config, ..Options::default() });
+    until("a master", || cluster.routed_master(0));
+    store(&cluster.broker(0), "t", LARGE);
+    let proxy = Proxy::start(&cluster.name_server(0), &[("writeTimeoutMillis", "3600000")]);
+    let queue = Queue { addr: &proxy.remoting_addr(), broker: "small-broker-0", topic: "t" };
+
+    // Each requests more than the kernel's buffers take.
+    let _stalled = [(); 2].map(|()| {
+        let mut client = queue.connect();
+        (0..16).for_each(|_| _ = queue.pull(&mut client, 0).unwrap());
+        client
+    });
+
+    let mut healthy = queue.connect().with_timeout(DEADLINE).unwrap();
+    for _ in 0..16 {
+        queue.pull(&mut healthy, 0).unwrap();
+        assert!(healthy.receive().unwrap().1.body.len() > LARGE);
+    }
 }
 
 #[test]

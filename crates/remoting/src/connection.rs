@@ -522,7 +522,7 @@ impl Connection {
         }
         // The timer fires only while the socket is empty, unless this server has stopped reading it.
         let has_stalled = self.input.progressed_at().is_some_and(|at| now >= at + STALL_TIMEOUT);
-        if has_stalled && may_read && self.mailbox.claimant().blocks_others() {
+        if has_stalled && may_read && self.stream.is_client() && self.mailbox.claimant().blocks_others() {
             return Err(CloseReason::SlowFrame);
         }
         if now >= last_activity + limits.idle_timeout {
@@ -606,7 +606,7 @@ impl Connection {
     }
 
     /// Waits until the socket is writable, at most until an eviction, the write timeout or the shutdown deadline. A
-    /// client that reads nothing gets less time while others wait for its memory.
+    /// client that reads nothing gets less time while others may wait for its memory.
     async fn writable(&mut self) -> Result<(), CloseReason> {
         let (shutdown, stopping) = (&mut self.shutdown, &mut self.stopping);
         let stopped = async {

@@ -65,6 +65,7 @@ impl Link {
     ) -> Result<Link, CallError> {
         let (socket, _) = client::open(addr, options).await?;
         socket.bound_buffers();
+        owner.mailbox.add_link(&socket);
         Ok(Link {
             socket,
             input: ReadBuffer::new(

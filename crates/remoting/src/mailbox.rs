@@ -6,17 +6,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use tls::Socket;
 use tokio::sync::Notify;
 
 use crate::holders::Caller;
 use crate::limits::{Limits, Stats};
 use crate::memory::{Account, Pool, Reservation};
-use crate::transfers::{Claim, Claimant, Transfers};
+use crate::transfers::{Claim, Claimant, MIN_PROGRESS_BYTES, Transfers};
 
 /// Maximum bytes of unsolicited frames that may be queued for a connection.
 const MAX_FRAME_BYTES: usize = 256 * 1024;
 /// Queued bytes that do not count against `maxBufferedBytes`, so that notifications arrive even if it is exhausted.
 const FREE_FRAME_BYTES: usize = 4 * 1024;
+
+type UnreadCheck = Box<dyn Fn() -> Option<u64> + Send>;
 
 /// The mailbox of one connection.
 pub struct Mailbox {
@@ -30,6 +33,8 @@ pub struct Mailbox {
     account: Option<Account>,
     claimant: Arc<Claimant>,
     upstream_claimant: Arc<Claimant>,
+    /// For each [`crate::link::Link`] of the connection, [`Socket::unread_check`].
+    links: Mutex<Vec<UnreadCheck>>,
     /// See [`Mailbox::cover`].
     covers: Mutex<Vec<Claim>>,
     has_covers: AtomicBool,
@@ -80,6 +85,7 @@ impl Mailbox {
             account,
             claimant,
             upstream_claimant,
+            links: Mutex::default(),
             covers: Mutex::default(),
             has_covers: AtomicBool::new(false),
         }
@@ -155,9 +161,19 @@ impl Mailbox {
         &self.upstream_claimant
     }
 
-    /// Returns whether the connection holds memory of either kind while others wait for it.
+    /// Returns whether the connection holds memory of either kind while others wait for it, or may do so at another server.
     pub(crate) fn blocks_others(&self) -> bool {
-        self.claimant.blocks_others() || self.upstream_claimant.blocks_others()
+        // The server at the other end of a link keeps its memory until the link is read, and cannot tell why it is not.
+        let is_backed_up = |unread: &UnreadCheck| unread() >= Some(MIN_PROGRESS_BYTES as u64);
+        self.claimant.blocks_others()
+            || self.upstream_claimant.blocks_others()
+            || self.links.lock().iter().any(is_backed_up)
+    }
+
+    pub(crate) fn add_link(&self, socket: &Socket) {
+        let mut links = self.links.lock();
+        links.retain(|unread| unread().is_some());
+        links.push(Box::new(socket.unread_check()));
     }
 
     /// Keeps a granted claim until the connection has handled the current event and written its output. Called by the

@@ -74,6 +74,12 @@ impl Socket {
         move || tcp.upgrade().is_some_and(|tcp| tcp.has_stalled())
     }
 
+    /// Returns a function that tells how many received bytes wait in the kernel, or `None` once the socket is closed.
+    pub fn unread_check(&self) -> impl Fn() -> Option<u64> + use<> {
+        let tcp = Arc::downgrade(&self.tcp);
+        move || rustix::io::ioctl_fionread(&**tcp.upgrade()?).ok()
+    }
+
     /// Returns how the connection is protected.
     pub fn kind(&self) -> Kind {
         self.session.as_ref().map_or(Kind::Plain, |session| session.kind)

@@ -2,7 +2,11 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use protocol::frame::{self, CommandHead};
+use protocol::header::{FLAG_MAY_PAUSE, Serialization};
+use protocol::requests::NoFields;
 use remoting::Limits;
+use remoting::transfers::STALL_TIMEOUT;
 
 use crate::support::*;
 
@@ -68,6 +72,29 @@ async fn an_incomplete_frame_that_stalls_yields_to_the_first_request_of_another_
         assert_eq!(server.stats.evicted.load(SeqCst), 1);
         until("the budget is released", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
     }
+}
+
+#[tokio::test]
+async fn a_server_that_may_pause_keeps_its_incomplete_frame() {
+    let head = CommandHead { flag: FLAG_MAY_PAUSE, ..CommandHead::request(Serialization::Json, ECHO, 0) };
+    let mut introduction = Vec::new();
+    frame::encode(&mut introduction, &head, &NoFields, &[]);
+    let server = Server::start(Limits { max_buffered_bytes: 4 * MIB, ..Limits::default() }).await;
+    let mut pausing = server.connect().await;
+    pausing.write(&introduction).await;
+    pausing.read_response().await.unwrap();
+
+    let frame = request(ECHO, 1, &vec![0; 2 * MIB - 100]);
+    let (most, rest) = frame.split_at(frame.len() - 1);
+    pausing.write(most).await;
+    until("it is held", || server.stats.buffered_bytes.load(SeqCst) == frame.len()).await;
+
+    let mut other = server.connect().await;
+    other.write(&request(ECHO, 2, &vec![0; 300_000])[..40_000]).await;
+    tokio::time::sleep(STALL_TIMEOUT * 3 / 2).await;
+
+    pausing.write(rest).await;
+    assert_eq!(pausing.read_response().await.map(|(opaque, _)| opaque), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

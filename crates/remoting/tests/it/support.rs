@@ -120,6 +120,10 @@ impl Session for Script {
         })
     }
 
+    fn may_pause(&self, _: &FrameView<'_>) -> bool {
+        true
+    }
+
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         self.observed.frames.fetch_add(1, Ordering::SeqCst);
         self.observed.max_unwritten.fetch_max(out.len(), Ordering::SeqCst);
