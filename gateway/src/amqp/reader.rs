@@ -145,7 +145,9 @@ impl Reader {
             }
             // Others may keep the memory for a long time, and fewer messages may need none.
             Some(LargeBatch { messages, bytes }) => {
-                max_messages = (messages * MAX_SMALL_BYTES / bytes).clamp(1, max_messages);
+                // The batch may have fewer messages than were requested, so the estimate can be too high.
+                let estimate = messages * MAX_SMALL_BYTES / bytes;
+                max_messages = estimate.min(messages / 2).clamp(1, max_messages);
             }
             None => {}
         }
