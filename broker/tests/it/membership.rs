@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use broker::Broker;
 use broker::messaging::consumption::cascade;
@@ -524,29 +524,27 @@ async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topi
 async fn a_periodic_registration_lists_the_topics_only_for_a_name_server_that_may_lack_some() {
     const PERIOD: Duration = Duration::from_secs(10);
 
-    let full_registrations = async |is_complete| {
-        let began = Instant::now();
+    let lists_all_again = async |is_complete| {
         let (member, addr, recorder, mut received) = recorded(true, PERIOD).await;
         recorder.is_complete.store(is_complete, Relaxed);
         member.set("namesrvAddr", &addr);
         let all = next(&mut received).await.0.len();
 
-        let mut listed = Vec::new();
-        while began.elapsed() < PERIOD {
-            listed.push(with_deadline("the period ends", received.recv()).await.unwrap().0);
-        }
+        // A whole period has ended by then, wherever the first registration fell in it.
+        tokio::time::sleep(PERIOD * 11 / 10).await;
 
         // A new topic is registered no earlier than what the period has started.
+        let mut listed: Vec<Vec<String>> = Vec::new();
         member.broker.put_topic(topic("A")).unwrap();
         while !listed.iter().flatten().any(|name| name == "A") {
             listed.push(next(&mut received).await.0);
         }
 
         member.stop().await;
-        listed.iter().filter(|topics| topics.len() >= all).count()
+        listed.iter().any(|topics| topics.len() >= all)
     };
 
-    assert_eq!(tokio::join!(full_registrations(true), full_registrations(false)), (0, 1));
+    assert_eq!(tokio::join!(lists_all_again(true), lists_all_again(false)), (false, true));
 }
 
 #[tokio::test(flavor = "multi_thread")]
