@@ -188,7 +188,11 @@ mod tests {
         let consumed = Protected { unread: 3, ..free };
         assert_eq!(early(consumed, 84), [2], "and what is consumed");
         assert_eq!(early(Protected { keep: Keep::From(0), ..consumed }, 85), [2]);
-        assert_eq!(early(Protected { keep: Keep::Unexpired, ..consumed }, 84), [2], "whoever else has room");
+        assert_eq!(
+            early(Protected { keep: Keep::Unexpired, ..consumed }, 84),
+            [2],
+            "also if a slave has room"
+        );
         let spared =
             decide_removal(&sealed[2..], Protected { keep: Keep::Unexpired, ..free }, day, 99, &policy);
         assert_eq!(spared, [] as [u64; 0], "unread messages stay while another replica has room");
