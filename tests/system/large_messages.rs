@@ -23,7 +23,7 @@ use crate::frontends::fixture::{consume, receive_request, with_id};
 use crate::memory_limits::gateway::amqp_link;
 use crate::memory_limits::proxy::idle_consumer;
 use crate::memory_limits::{LARGE, MIB, Queue, store};
-use crate::mqtt::client::{bytes, message};
+use crate::mqtt::client::{Client, bytes, message};
 use crate::mqtt::fixture::Fixture;
 
 /// One caller's share of this has room for one large message.
@@ -74,6 +74,24 @@ fn send_request(properties: &str, body: &[u8]) -> Vec<u8> {
     request
 }
 
+/// Returns a publisher that has sent most of a large message to a gateway with [`BUFFERS`].
+fn use_half_of_the_memory(fixture: &Fixture) -> Client {
+    let mut publisher = fixture.client();
+    publisher.write(&bytes(message("t", vec![0; 10 * MIB]))[..9 * MIB]);
+    until("half of the memory to be used", || fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64);
+    publisher
+}
+
+/// Returns a consumer of the topic `t` that has granted credit.
+fn amqp_consumer(fixture: &Fixture) -> TcpStream {
+    const WINDOW: &[u8] = b"\x70\0\x01\0\0";
+
+    let source = list(0x28, &[&text("t")]);
+    let mut consumer = amqp_link(fixture, 0, &attach("link", ZERO, YES, &source, NULL));
+    consumer.write_all(&frame(0, &list(0x13, &[ZERO, WINDOW, ZERO, MANY, ZERO, ZERO, MANY]))).unwrap();
+    consumer
+}
+
 /// Reads AMQP frames until each of the markers has arrived, and returns them in the order of their arrival.
 fn read_markers<'a>(socket: &mut TcpStream, markers: &[&'a str]) -> Vec<&'a str> {
     let mut arrived = Vec::new();
@@ -92,8 +110,6 @@ fn read_markers<'a>(socket: &mut TcpStream, markers: &[&'a str]) -> Vec<&'a str>
 
 #[test]
 fn an_amqp_consumer_gets_its_messages_in_order_after_a_lack_of_memory() {
-    const WINDOW: &[u8] = b"\x70\0\x01\0\0";
-
     for properties in ["", "__SHARDINGKEY\u{1}account\u{2}"] {
         let fixture = Fixture::with_cluster(start_cluster(), &[BUFFERS, MAX_SIZE]);
         let mut producer = Connection::connect(&fixture.cluster.broker(0)).unwrap();
@@ -102,14 +118,10 @@ fn an_amqp_consumer_gets_its_messages_in_order_after_a_lack_of_memory() {
             assert_eq!(producer.receive().unwrap().1.code, ResponseCode::SUCCESS);
         };
 
-        let mut publisher = fixture.client();
-        publisher.write(&bytes(message("t", vec![0; 10 * MIB]))[..9 * MIB]);
-        until("half of the memory to be used", || fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64);
+        let publisher = use_half_of_the_memory(&fixture);
 
         send(&[b"<first>", &*vec![7; MIB]].concat());
-        let source = list(0x28, &[&text("t")]);
-        let mut consumer = amqp_link(&fixture, 0, &attach("link", ZERO, YES, &source, NULL));
-        consumer.write_all(&frame(0, &list(0x13, &[ZERO, WINDOW, ZERO, MANY, ZERO, ZERO, MANY]))).unwrap();
+        let mut consumer = amqp_consumer(&fixture);
         until("the reader to give up waiting", || requests(&fixture.cluster, "NOTIFICATION") > 0.0);
         send(b"<second>");
         assert_nothing_was_released(&fixture.cluster);
@@ -121,11 +133,8 @@ fn an_amqp_consumer_gets_its_messages_in_order_after_a_lack_of_memory() {
 
 #[test]
 fn an_amqp_consumer_gets_small_messages_while_others_use_the_memory_for_large_ones() {
-    const WINDOW: &[u8] = b"\x70\0\x01\0\0";
     let fixture = Fixture::with_cluster(start_cluster(), &[BUFFERS, MAX_SIZE]);
-    let mut publisher = fixture.client();
-    publisher.write(&bytes(message("t", vec![0; 10 * MIB]))[..9 * MIB]);
-    until("half of the memory to be used", || fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64);
+    let _publisher = use_half_of_the_memory(&fixture);
 
     // Together, they are a large response.
     let markers = ["<1>", "<2>", "<3>", "<4>", "<5>"];
@@ -135,9 +144,7 @@ fn an_amqp_consumer_gets_small_messages_while_others_use_the_memory_for_large_on
         assert_eq!(producer.receive().unwrap().1.code, ResponseCode::SUCCESS);
     }
 
-    let source = list(0x28, &[&text("t")]);
-    let mut consumer = amqp_link(&fixture, 0, &attach("link", ZERO, YES, &source, NULL));
-    consumer.write_all(&frame(0, &list(0x13, &[ZERO, WINDOW, ZERO, MANY, ZERO, ZERO, MANY]))).unwrap();
+    let mut consumer = amqp_consumer(&fixture);
     assert_eq!(read_markers(&mut consumer, &markers), markers);
     assert!(fixture.metric("buffered_bytes", "") >= (8 * MIB) as f64, "the publisher has lost its memory");
 }
