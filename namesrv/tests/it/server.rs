@@ -536,6 +536,11 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
             );
         }
     }
+
+    // Within one millisecond, a value wins against a deletion.
+    let written_ms = remoting::now_ms();
+    until(async || remoting::now_ms() > written_ms).await;
+
     // Each of these changes reaches only one of the servers.
     send(&to_first, RequestCode::DELETE_KV_CONFIG, &item("deleted")[..2]).await;
     send(&to_second, RequestCode::PUT_KV_CONFIG, &[("namespace", "other"), ("key", "k"), ("value", "v")])
