@@ -120,7 +120,12 @@ async fn slave_resumes_at_the_end_of_its_log() {
     let end = master.site.append((0..300).map(|n| n * 11 % 3000));
     let second = follow_at(&site, master.addr, false).await;
     until_equal(&site, &master.site).await;
-    let received = second.progress.state(Instant::now()).received_bytes;
+
+    // A read is counted after its records are appended.
+    let progress = second.progress.clone();
+    second.stop.send_replace(true);
+    second.end().await;
+    let received = progress.state(Instant::now()).received_bytes;
     assert!((end - middle..end - middle + 1000).contains(&received), "{received} bytes for {}", end - middle);
 }
 
