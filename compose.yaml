@@ -2,7 +2,7 @@
 # Clients on this machine use namesrvAddr=127.0.0.1:9876, and other services of this file use gantry:9866.
 services:
   gantry:
-    image: gantry-dev:0.3.0
+    image: gantry-dev:1.0.0
     # No registry has this image. Compose builds it if it is missing, and again with --build.
     pull_policy: never
     build: { context: ., target: dev }

@@ -1,6 +1,6 @@
 # A single master that acknowledges a send only when the message is on disk: an acknowledged message
 # survives a power loss. Topics are created by an administrator.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: one-sync

@@ -1,6 +1,6 @@
 # Two masters without slaves, and two name servers. Each topic has queues on both brokers, so sends continue
 # while one is down. This is fast, but the last half second of messages may be lost if a host fails.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: two-async

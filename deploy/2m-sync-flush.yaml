@@ -1,6 +1,6 @@
 # Two masters without slaves, and two name servers. Every acknowledged message is on disk. Messages are retained
 # for a week or until the disk is 80 percent full.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: two-sync

@@ -2,7 +2,7 @@
 # get routes with Service addresses. External clients connect to the name servers' node ports, which are listed in
 # status.endpoints.byListener.external, and get routes with a port on each broker's node.
 # Before you use it outside a trusted network, add TLS and access control as in security/secured.yaml.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: in-and-out

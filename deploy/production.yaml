@@ -10,12 +10,12 @@
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
 #   kubectl create secret generic orders-admin --from-file=admin && kubectl apply -f production.yaml
 #   gantry up production.yaml --secret orders-admin=admin      # the same on this machine
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: orders
 spec:
-  version: "0.3.0"
+  version: "1.0.0"
   deletion: { protection: true }
   nameServers:
     replicas: 3

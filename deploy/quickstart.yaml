@@ -1,6 +1,6 @@
 # A cluster for trying Gantry, with one name server, broker, proxy and gateway. The first send to a topic creates it.
 # `gantry up` uses a built-in copy of this file. To use the file itself, run `gantry up deploy/quickstart.yaml`.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: quickstart

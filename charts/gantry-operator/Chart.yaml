@@ -2,11 +2,11 @@ apiVersion: v2
 name: gantry-operator
 description: Runs Apache RocketMQ-compatible clusters declared as RocketMQCluster.
 type: application
-version: 0.3.0
-appVersion: "0.3.0"
+version: 1.0.0
+appVersion: "1.0.0"
 kubeVersion: ">=1.30.0-0"
 dependencies:
   - name: gantry-crds
-    version: 0.3.0
+    version: 1.0.0
     repository: file://../gantry-crds
     condition: crds.enabled

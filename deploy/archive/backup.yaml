@@ -3,12 +3,12 @@
 #
 #   kubectl create secret generic orders-bucket --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
 #   openssl rand -hex 32 > keys && kubectl create secret generic orders-archive-key --from-file=keys
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: orders
 spec:
-  version: "0.3.0"
+  version: "1.0.0"
   controllers:
     storage: { size: 20Gi }
   brokers:

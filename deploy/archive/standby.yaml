@@ -2,12 +2,12 @@
 # `primary: dublin` on both sites. The bucket must not depend on either site.
 #
 # The brokers access the bucket with the cloud identity of the ServiceAccount orders-archive, which you create.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: orders
 spec:
-  version: "0.3.0"
+  version: "1.0.0"
   controllers:
     storage: { size: 20Gi }
   brokers:

@@ -1,6 +1,6 @@
 # Scales the Deployment `billing` by the lag of the consumer group `billing` in the cluster `orders`.
 # It needs KEDA, and a Prometheus that scrapes the brokers (`monitoring.podMonitor`). See docs/operate/consumer-lag.md.
-apiVersion: keda.sh/v1alpha1
+apiVersion: keda.sh/v1
 kind: ScaledObject
 metadata:
   name: billing

@@ -1,5 +1,5 @@
 # A cluster with access control, a topic, a consumer group and a user: gantry up FILE, or kubectl apply -f FILE.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: shop
@@ -25,7 +25,7 @@ stringData:
   username: admin
   password: change-me
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQTopic
 metadata:
   name: orders
@@ -35,7 +35,7 @@ spec:
   readQueues: 4
   writeQueues: 4
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQConsumerGroup
 metadata:
   name: billing
@@ -45,7 +45,7 @@ spec:
   retry:
     maxTimes: 5
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQUser
 metadata:
   name: checkout

@@ -16,7 +16,7 @@ spec:
   wait: true
   timeout: 30m                            # longer than a rolling restart of your cluster
   healthCheckExprs:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     kind: RocketMQCluster
     failed: >-
       status.conditions.exists(c,
@@ -25,17 +25,17 @@ spec:
       (c.type == 'Ready' && c.reason in ['Degraded', 'Unavailable']))
     current: >-
       status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     kind: RocketMQTopic
     failed: &failed >-
       status.conditions.exists(c, c.type == 'Ready' && c.reason in ['Blocked', 'Conflict', 'Drift', 'Invalid', 'NotAllowed'])
     current: &current >-
       status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     kind: RocketMQConsumerGroup
     failed: *failed
     current: *current
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     kind: RocketMQUser
     failed: *failed
     current: *current

@@ -17,7 +17,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -42,7 +42,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -57,7 +57,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -115,7 +115,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -143,7 +143,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -165,7 +165,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -189,7 +189,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -212,7 +212,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -235,7 +235,7 @@ metadata:
     app.kubernetes.io/name: gantry-operator
     app.kubernetes.io/instance: gantry-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
   annotations:
     meta.helm.sh/release-name: gantry-operator
     meta.helm.sh/release-namespace: gantry-system
@@ -251,7 +251,7 @@ spec:
         app.kubernetes.io/name: gantry-operator
         app.kubernetes.io/instance: gantry-operator
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         app.kubernetes.io/managed-by: Helm
     spec:
       serviceAccountName: gantry-operator
@@ -266,7 +266,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: "gantry-operator:0.3.0"
+        image: "gantry-operator:1.0.0"
         imagePullPolicy: IfNotPresent
         args:
         - run

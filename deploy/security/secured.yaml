@@ -6,7 +6,7 @@
 #   make run MANIFEST=deploy/security/secured.yaml ARGS="--secret admin=admin"      # or in a clone
 #
 # Clients trust ca.crt of the ConfigMap secured-client. To secure a cluster that has clients, see docs/deploy/access-control.md.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: secured

@@ -35,7 +35,7 @@ spec:
     seccompProfile: { type: RuntimeDefault }
   containers:
     - name: broker
-      image: gantry-broker:0.3.0
+      image: gantry-broker:1.0.0
       args: [run, --config=/etc/gantry/slave.properties, --store=/data/store]
       readinessProbe: { httpGet: { path: /readyz, port: 5557 }, periodSeconds: 2 }
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }

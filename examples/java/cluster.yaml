@@ -1,5 +1,5 @@
 # The tutorial's cluster: one broker group of three replicas, with automatic failover.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: tutorial

@@ -1,5 +1,5 @@
 # A cluster that requires TLS and credentials, with the topic and the user of the application. The passwords are for trials only.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: secured
@@ -35,7 +35,7 @@ metadata:
 stringData:
   password: change-me
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQTopic
 metadata:
   name: orders
@@ -44,7 +44,7 @@ spec:
     name: secured
   topicName: Orders
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQUser
 metadata:
   name: shop

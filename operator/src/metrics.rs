@@ -229,7 +229,7 @@ mod tests {
             ("PATCH", "/apis/apps/v1/namespaces/ns/statefulsets/s", "force=true", ("patch", "statefulsets")),
             (
                 "PUT",
-                "/apis/gantry.rs/v1alpha1/namespaces/n/rocketmqclusters/c/status",
+                "/apis/gantry.rs/v1/namespaces/n/rocketmqclusters/c/status",
                 "",
                 ("update", "rocketmqclusters"),
             ),

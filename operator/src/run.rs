@@ -79,7 +79,9 @@ async fn run_until_shutdown(
     let caches = Arc::new(Caches::default());
     let queue = Arc::new(Queue::default());
     let redirects = Arc::new(Queue::default());
-    health.set_not_ready("the caches are not synced yet; is the RocketMQCluster CRD installed?");
+    health.set_not_ready(
+        "the caches are not synced yet; are the CRDs of this version installed, with gantry.rs/v1?",
+    );
     let synced = watch::start(&client, &caches, &[queue.clone(), redirects.clone()], &scope, &shutdown);
     let (sender, leadership) = leader::channel();
     register_gauges(&metrics, queue.clone(), leadership.clone());

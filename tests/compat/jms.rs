@@ -266,7 +266,7 @@ fn manifest(groups: u32, replicas: u32, mode: &str, creates_topics: bool) -> Str
     // One cluster has the POP retry topics that brokers use with access control.
     let is_v2 = controllers.is_empty();
     format!(
-        "apiVersion: gantry.rs/v1alpha1
+        "apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: {{ name: jms }}
 spec:

@@ -47,7 +47,7 @@ impl<'a> Manifest<'a> {
     pub fn text(&self) -> String {
         let Manifest { name, name_servers, groups, replicas, storage, more } = self;
         format!(
-            "apiVersion: gantry.rs/v1alpha1
+            "apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: {name}
@@ -126,7 +126,7 @@ impl<'a> Cluster<'a> {
     /// Returns the object.
     pub fn get(&self) -> Option<Value> {
         let Cluster { kube, namespace, name, .. } = self;
-        kube.get(&format!("/apis/gantry.rs/v1alpha1/namespaces/{namespace}/rocketmqclusters/{name}"))
+        kube.get(&format!("/apis/gantry.rs/v1/namespaces/{namespace}/rocketmqclusters/{name}"))
     }
 
     /// Returns its status, or null if it cannot be read.

@@ -181,7 +181,7 @@ impl Team<'_> {
     fn document(&self, kind: &str, name: &str, mut spec: Value) -> String {
         spec["clusterRef"] = json!({ "name": "docs", "namespace": self.home });
         format!(
-            "---\napiVersion: gantry.rs/v1alpha1\nkind: RocketMQ{kind}\nmetadata: {{ name: {name} }}\nspec: {spec}\n"
+            "---\napiVersion: gantry.rs/v1\nkind: RocketMQ{kind}\nmetadata: {{ name: {name} }}\nspec: {spec}\n"
         )
     }
 
@@ -190,11 +190,7 @@ impl Team<'_> {
     }
 
     fn path(&self, kind: &str, rest: &str) -> String {
-        format!(
-            "/apis/gantry.rs/v1alpha1/namespaces/{}/rocketmq{}s{rest}",
-            self.namespace,
-            kind.to_lowercase()
-        )
+        format!("/apis/gantry.rs/v1/namespaces/{}/rocketmq{}s{rest}", self.namespace, kind.to_lowercase())
     }
 
     /// Waits until the condition has `reason` for the current generation, and returns the status.

@@ -14,7 +14,7 @@ use crate::say;
 pub const SYSTEM: &str = "gantry-system";
 /// The workspace version, which new clusters get. [`NEXT_VERSION`] is the upgrade target.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-pub const NEXT_VERSION: &str = "0.3.1";
+pub const NEXT_VERSION: &str = "1.0.1";
 
 /// Image name prefix under which nodes find the preloaded images without pulling.
 pub const PREFIX: &str = "docker.io/library/";

@@ -18,7 +18,7 @@ const MORE: &str = "    replication: { mode: Controller }
   acl: { enabled: true, superUserSecretRef: { name: admin } }
   listeners: [ { name: internal, type: PodService, port: 10911, tls: { mode: Required } } ]
 ";
-const USER: &str = "apiVersion: gantry.rs/v1alpha1
+const USER: &str = "apiVersion: gantry.rs/v1
 kind: RocketMQUser
 metadata: { name: app }
 spec: { clusterRef: { name: shop } }
@@ -98,7 +98,7 @@ fn password_of_user(cluster: &Cluster<'_>) -> String {
     let Cluster { kube, namespace, .. } = cluster;
     until("the user has a Secret", LONG, || {
         let user = kube
-            .get(&format!("/apis/gantry.rs/v1alpha1/namespaces/{namespace}/rocketmqusers/app"))
+            .get(&format!("/apis/gantry.rs/v1/namespaces/{namespace}/rocketmqusers/app"))
             .unwrap_or_default();
         let name = user["status"]["secretName"].as_str().unwrap_or_default();
         let secret = kube.get(&format!("/api/v1/namespaces/{namespace}/secrets/{name}")).unwrap_or_default();

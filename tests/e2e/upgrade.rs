@@ -11,12 +11,11 @@ use crate::kube::{Kube, run, script, until};
 use crate::load::{Login, Options};
 use crate::say;
 
-/// The version under which the previous release runs. The suffix gives its images their own tag while this build still has
-/// the same version number.
+/// The version under which the previous release runs. The suffix gives its images their own tag, even while this build
+/// still has the same version number.
 pub const RELEASE: &str = "0.3.0+released";
 const UPGRADE: &str =
     "upgrade gantry-operator charts/gantry-operator --reset-then-reuse-values --set image.tag=";
-const ROLL_BACK: &str = "rollback gantry-operator 1";
 const MORE: &str = "    replication: { mode: Controller }
   deletion: { protection: true }
   tls: { internal: Required }
@@ -73,8 +72,9 @@ fn roll_back_the_operator(kube: &Kube, namespace: &str) {
 /// Runs the operator of [`RELEASE`] or [`VERSION`], and checks that it restarts no pod of the cluster.
 pub fn replace_operator(cluster: &Cluster<'_>, version: &str) {
     let pods = cluster.identities("");
-    let command = if version == RELEASE { ROLL_BACK } else { UPGRADE };
-    helm(&format!("{command} -n {SYSTEM} --wait"));
+    // An empty tag means the chart's own version.
+    let image_tag = if version == RELEASE { tag(RELEASE) } else { String::new() };
+    helm(&format!("{UPGRADE}{image_tag} -n {SYSTEM} --wait"));
 
     let operators =
         format!("/api/v1/namespaces/{SYSTEM}/pods?labelSelector=app.kubernetes.io/name=gantry-operator");

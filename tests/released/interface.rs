@@ -10,6 +10,29 @@ use manifest::config_keys::{BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS};
 use serde_json::Value;
 use tests::command::program;
 
+/// Fields that 1.0 removed. No release accepted a value that had an effect, or reported one.
+const NEVER_IMPLEMENTED: [&str; 12] = [
+    "spec.acl.version",
+    "spec.brokers.fenced",
+    "spec.brokers.replication.allAckInSyncStateSet",
+    "spec.brokers.rollout.preferredMaster",
+    "spec.brokers.scaleIn.migrateRemaining",
+    "spec.brokers.storage.commitLog",
+    "spec.controllers.config",
+    "spec.logging.targets",
+    "status.controllers.members.lastContact",
+    "status.controllers.term",
+    "status.lastFailover.detected",
+    "status.lossyFailover.detected",
+];
+
+/// Returns whether a line is about such a field, one of its own fields, or one of its choices.
+pub fn was_never_implemented(line: &str) -> bool {
+    let Some((_, field)) = line.split_once("field ") else { return false };
+    let mut rests = NEVER_IMPLEMENTED.iter().filter_map(|removed| field.strip_prefix(removed));
+    rests.any(|rest| rest.is_empty() || rest.starts_with(['.', '=']))
+}
+
 /// Returns the interface of the current build.
 pub fn current() -> BTreeSet<String> {
     let mut names = BTreeSet::new();

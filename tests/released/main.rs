@@ -64,8 +64,8 @@ fn missing_lines(file: &Path, current: &BTreeSet<String>) -> Vec<String> {
 #[test]
 fn released_commands_fields_and_settings_are_still_accepted() {
     let current = interface::current();
-    let gone: Vec<String> =
-        released().iter().flat_map(|dir| missing_lines(&dir.join("words.txt"), &current)).collect();
+    let missing = released().into_iter().flat_map(|dir| missing_lines(&dir.join("words.txt"), &current));
+    let gone = Vec::from_iter(missing.filter(|line| !interface::was_never_implemented(line)));
     assert_eq!(gone, Vec::<String>::new());
 }
 

@@ -51,7 +51,7 @@ impl Options<'_> {
         }
         let (config, name_server_config) = (flow_map(&config), flow_map(name_server_config));
         format!(
-            "apiVersion: gantry.rs/v1alpha1
+            "apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: {name}

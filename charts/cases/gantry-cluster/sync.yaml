@@ -1,6 +1,6 @@
 name: orders
 spec:
-  version: "0.3.0"
+  version: "1.0.0"
   nameServers: { replicas: 2 }
   brokers:
     groups: 3

@@ -1,7 +1,7 @@
 # Every value differs from its default.
 image:
   prefix: registry.example.com/mq/
-  tag: "0.3.0-rc.1"
+  tag: "1.0.0-rc.1"
   pullPolicy: Always
   pullSecrets: [{ name: registry }]
 replicas: 3

@@ -2,7 +2,7 @@
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$" $name) }}
 {{- fail (printf "name %s: a cluster's name must have at most 36 lower-case letters, digits and dashes and begin with a letter; set `name`" $name) }}
 {{- end }}
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: {{ $name }}

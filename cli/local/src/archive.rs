@@ -106,7 +106,7 @@ mod tests {
 
     fn manifest() -> Validated {
         manifest::load(
-            "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { brokers: { storage: \
+            "{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: { name: dev }, spec: { brokers: { storage: \
              { size: 1Gi } }, archive: { encryption: { secretRef: { name: key } } }, restore: { from: { url: 's3://b', \
              credentials: { secretRef: { name: bucket } } } } } }",
         )

@@ -76,7 +76,7 @@ mod tests {
     /// the group.
     #[test]
     fn drain_is_queried_only_while_all_other_masters_are_available() {
-        let text = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
+        let text = "{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
                     nameServers: { replicas: 1 }, brokers: { groups: 3, replicasPerGroup: 1, storage: { size: 1Gi } } } }";
         let manifest = manifest::load(text).unwrap().outside_kubernetes().unwrap();
         let mut model =

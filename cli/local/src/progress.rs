@@ -313,7 +313,7 @@ mod tests {
 
     #[test]
     fn convergence_is_reported_after_surplus_groups_of_an_earlier_run_are_removed() {
-        let text = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
+        let text = "{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
                     brokers: { groups: 1, replicasPerGroup: 1, storage: { size: 1Gi } } } }";
         let manifest = manifest::load(text).unwrap();
         let group = |index: i32| json!({ "index": index, "name": "g", "state": "Active" });

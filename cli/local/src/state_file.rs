@@ -90,7 +90,7 @@ mod tests {
 
     fn manifest() -> Validated {
         manifest::load(
-            "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
+            "{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.3.0, \
              brokers: { groups: 1, storage: { size: 1Gi } } } }",
         )
         .unwrap()

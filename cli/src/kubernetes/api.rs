@@ -23,6 +23,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MANAGER: &str = "gantry-cli";
 /// Remedy shown when no kubeconfig is usable.
 const REMEDY: &str = "set KUBECONFIG to a kubeconfig, or choose one of its contexts with --context";
+/// Remedy shown when the API server lacks the definitions, or has only those of a release before 1.0.
+const NOT_SERVED: &str = "this Kubernetes does not serve the API gantry.rs/v1; install the operator, or upgrade it to the version \
+                          of this gantry, or use the gantry of the operator's version";
 
 /// A built-in Kubernetes kind that can be listed.
 pub trait BuiltIn: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug {}
@@ -292,9 +295,7 @@ impl Kubernetes {
         match error {
             kube::Error::Api(status) => {
                 let remedy = match status.code {
-                    404 => {
-                        "this Kubernetes does not know the kind RocketMQCluster: is the operator installed?"
-                    }
+                    404 => NOT_SERVED,
                     401 | 403 => "the user of this kubeconfig is not authorized (--context names another)",
                     _ => "the API server rejected the request",
                 };

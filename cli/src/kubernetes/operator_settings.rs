@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn settings_are_inferred_from_owned_objects() {
-        let manifest = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
+        let manifest = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                         spec: { version: 0.3.0, brokers: { groups: 1, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(manifest).unwrap();
         let given = OperatorSettings {

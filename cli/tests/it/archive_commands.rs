@@ -72,7 +72,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 #[test]
 fn archive_is_shown_restored_verified_and_deleted() {
     let place = Place(ClusterDir::new(&format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, \
          archive: {{ interval: 1s, encryption: {{ secretRef: {{ name: key }} }} }}, \
          brokers: {{ groups: 2, replicasPerGroup: 1, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \

@@ -24,7 +24,7 @@ const NO_WRITE_GRACE: &str = ", config: { writeGraceMillis: \"0\" }";
 
 fn manifest(groups: u32, replicas: u32, more: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ groups: {groups}, \
          replicasPerGroup: {replicas}, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
          scaleOut: {{ readOnlyTime: 1s }}, scaleIn: {{ minDrainTime: 1s }}{more} }} }}\n",

@@ -19,7 +19,7 @@ pub fn gantry() -> Command {
 
 pub fn manifest(name_servers: u32) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: {name_servers} }}, \
          brokers: {{ groups: 0, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")

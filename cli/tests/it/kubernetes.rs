@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 fn document(edits: &[(&str, Value)]) -> Value {
     let mut document = json!({
-        "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "mq", "namespace": "messaging" },
+        "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "mq", "namespace": "messaging" },
         "spec": {
             "version": "0.3.0",
             "nameServers": { "replicas": 1 },
@@ -248,7 +248,7 @@ fn ready_cluster_is_reported_as_ready() {
 #[test]
 fn omitted_cluster_name_lists_the_candidates() {
     let server = server();
-    let of = |name: &str| json!({ "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name } });
+    let of = |name: &str| json!({ "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": name } });
     let cases = [
         (vec![], "gantry: there is no cluster in namespace messaging (-n names another)\n"),
         (vec!["a", "b"], "gantry: name one of the clusters in namespace messaging: a, b\n"),
@@ -273,8 +273,8 @@ fn not_found_errors_list_what_exists() {
         ),
         (
             &["status", "mq", "--context", "other"],
-            "gantry: read cluster mq in namespace other: this Kubernetes does not know the kind RocketMQCluster: is the \
-             operator installed?: mq not found\n",
+            "gantry: read cluster mq in namespace other: this Kubernetes does not serve the API gantry.rs/v1; install \
+             the operator, or upgrade it to the version of this gantry, or use the gantry of the operator's version: mq not found\n",
         ),
         (
             &["status", "mq", "--context", "none"],

@@ -96,7 +96,7 @@ const AS_JSON: [&str; 5] =
 
 fn document(edits: &[&Value]) -> Value {
     let mut document = json!({
-        "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
+        "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
         "spec": {
             "version": "0.3.0",
             "nameServers": { "replicas": 1 },

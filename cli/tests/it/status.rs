@@ -24,7 +24,7 @@ pub struct NameServer {
 impl NameServer {
     pub fn start() -> NameServer {
         let text = format!(
-            "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
              spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ groups: 0, storage: {{ size: 1Gi }} }} }}\n",
             env!("CARGO_PKG_VERSION")
         );

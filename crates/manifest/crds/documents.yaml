@@ -30,7 +30,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    name: v1alpha1
+    name: v1
     schema:
       openAPIV3Schema:
         description: A topic.
@@ -38,13 +38,6 @@ spec:
           spec:
             description: A topic.
             properties:
-              cleanupPolicy:
-                default: Delete
-                description: "Deprecated: old messages are always deleted. `Compaction` is rejected; use a longer retention instead."
-                enum:
-                - Delete
-                - Compaction
-                type: string
               clusterRef:
                 description: The cluster. Immutable.
                 properties:
@@ -174,8 +167,6 @@ spec:
               rule: self.writeQueues <= self.readQueues
             - message: placement.groups is required with type Groups, and not allowed with type All
               rule: (self.placement.type == 'Groups') == (size(self.placement.groups) > 0)
-            - message: cleanupPolicy Compaction is not supported; remove it, and use a longer retention
-              rule: self.cleanupPolicy == 'Delete'
           status:
             default:
               observedGeneration: -1
@@ -285,6 +276,219 @@ spec:
     storage: true
     subresources:
       status: {}
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        properties:
+          spec:
+            properties:
+              clusterRef:
+                properties:
+                  name:
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              force:
+                default: false
+                type: boolean
+              management:
+                default: Managed
+                enum:
+                - Managed
+                - Observe
+                type: string
+              messageType:
+                default: Normal
+                enum:
+                - Normal
+                - FIFO
+                - Delay
+                - Transaction
+                - Priority
+                - Lite
+                - Mixed
+                type: string
+              ordered:
+                type: boolean
+              permission:
+                default: ReadWrite
+                enum:
+                - ReadWrite
+                - Read
+                - Write
+                type: string
+              placement:
+                default:
+                  groups: []
+                  type: All
+                properties:
+                  groups:
+                    default: []
+                    items:
+                      format: int32
+                      maximum: 65535
+                      minimum: 0
+                      type: integer
+                    maxItems: 64
+                    type: array
+                  spread:
+                    type: boolean
+                  type:
+                    default: All
+                    enum:
+                    - All
+                    - Groups
+                    type: string
+                type: object
+              readQueues:
+                default: 8
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+              reclaimPolicy:
+                default: Retain
+                enum:
+                - Retain
+                - Delete
+                type: string
+              retention:
+                maxLength: 32
+                pattern: ^([0-9]+(ms|s|m|h|d))+$
+                type: string
+              topicName:
+                maxLength: 127
+                minLength: 1
+                pattern: ^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$
+                type: string
+              writeQueues:
+                default: 8
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another custom resource
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: topicName cannot change; create another custom resource
+              rule: "has(self.topicName) ? has(oldSelf.topicName) && self.topicName == oldSelf.topicName : !has(oldSelf.topicName)"
+            - message: messageType cannot change; create another custom resource
+              rule: "has(self.messageType) ? has(oldSelf.messageType) && self.messageType == oldSelf.messageType : !has(oldSelf.messageType)"
+            - message: >-
+                writeQueues must not exceed readQueues, or messages go to queues that no
+                consumer reads
+              rule: self.writeQueues <= self.readQueues
+            - message: placement.groups is required with type Groups, and not allowed with type All
+              rule: (self.placement.type == 'Groups') == (size(self.placement.groups) > 0)
+          status:
+            default:
+              observedGeneration: -1
+            properties:
+              conditions:
+                items:
+                  properties:
+                    lastTransitionTime:
+                      maxLength: 64
+                      type: string
+                    message:
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      type: integer
+                    reason:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              drainingSince:
+                maxLength: 1024
+                type: string
+              drift:
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                items:
+                  properties:
+                    index:
+                      format: int64
+                      type: integer
+                    readQueues:
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                default: -1
+                format: int64
+                type: integer
+              secretName:
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: false
+    subresources:
+      status: {}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -317,7 +521,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    name: v1alpha1
+    name: v1
     schema:
       openAPIV3Schema:
         description: A consumer group.
@@ -516,6 +720,179 @@ spec:
     storage: true
     subresources:
       status: {}
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        properties:
+          spec:
+            properties:
+              broadcast:
+                default: true
+                type: boolean
+              clusterRef:
+                properties:
+                  name:
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              consumeMode:
+                default: Concurrent
+                enum:
+                - Concurrent
+                - Orderly
+                type: string
+              enabled:
+                default: true
+                type: boolean
+              groupName:
+                maxLength: 255
+                minLength: 1
+                pattern: ^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$
+                type: string
+              management:
+                default: Managed
+                enum:
+                - Managed
+                - Observe
+                type: string
+              reclaimPolicy:
+                default: Retain
+                enum:
+                - Retain
+                - Delete
+                type: string
+              retry:
+                default:
+                  maxTimes: 16
+                  policy: Fixed
+                properties:
+                  maxTimes:
+                    default: 16
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                  policy:
+                    default: Fixed
+                    enum:
+                    - Fixed
+                    - Exponential
+                    type: string
+                type: object
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another custom resource
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: groupName cannot change; create another custom resource
+              rule: "has(self.groupName) ? has(oldSelf.groupName) && self.groupName == oldSelf.groupName : !has(oldSelf.groupName)"
+          status:
+            default:
+              observedGeneration: -1
+            properties:
+              conditions:
+                items:
+                  properties:
+                    lastTransitionTime:
+                      maxLength: 64
+                      type: string
+                    message:
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      type: integer
+                    reason:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              drainingSince:
+                maxLength: 1024
+                type: string
+              drift:
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                items:
+                  properties:
+                    index:
+                      format: int64
+                      type: integer
+                    readQueues:
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                default: -1
+                format: int64
+                type: integer
+              secretName:
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: false
+    subresources:
+      status: {}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -548,7 +925,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    name: v1alpha1
+    name: v1
     schema:
       openAPIV3Schema:
         description: A user and its permissions.
@@ -855,5 +1232,267 @@ spec:
         type: object
     served: true
     storage: true
+    subresources:
+      status: {}
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        properties:
+          spec:
+            properties:
+              clusterRef:
+                properties:
+                  name:
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              management:
+                default: Managed
+                enum:
+                - Managed
+                - Observe
+                type: string
+              password:
+                default:
+                  overlap: 1h
+                properties:
+                  generate:
+                    properties:
+                      length:
+                        default: 32
+                        format: int32
+                        maximum: 128
+                        minimum: 16
+                        type: integer
+                      rotateEvery:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                    type: object
+                  overlap:
+                    default: 1h
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  secretRef:
+                    properties:
+                      key:
+                        default: password
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
+              policies:
+                default: []
+                items:
+                  properties:
+                    actions:
+                      items:
+                        enum:
+                        - All
+                        - Pub
+                        - Sub
+                        - Create
+                        - Update
+                        - Delete
+                        - Get
+                        - List
+                        type: string
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                    effect:
+                      default: Allow
+                      enum:
+                      - Allow
+                      - Deny
+                      type: string
+                    resource:
+                      maxLength: 300
+                      minLength: 1
+                      type: string
+                    sourceIPs:
+                      default: []
+                      items:
+                        maxLength: 1024
+                        type: string
+                      maxItems: 64
+                      type: array
+                    type:
+                      default: Custom
+                      enum:
+                      - Custom
+                      - Default
+                      type: string
+                  required:
+                  - resource
+                  - actions
+                  type: object
+                maxItems: 1024
+                type: array
+              quotas:
+                properties:
+                  connections:
+                    format: int32
+                    maximum: 1000000000
+                    minimum: 0
+                    type: integer
+                  receiveBytesPerSecond:
+                    maxLength: 32
+                    pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                  requestsPerSecond:
+                    format: int32
+                    maximum: 1000000000
+                    minimum: 0
+                    type: integer
+                  sendBytesPerSecond:
+                    maxLength: 32
+                    pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                type: object
+              reclaimPolicy:
+                default: Retain
+                enum:
+                - Retain
+                - Delete
+                type: string
+              state:
+                default: Enabled
+                enum:
+                - Enabled
+                - Disabled
+                type: string
+              type:
+                default: Normal
+                enum:
+                - Normal
+                - Super
+                type: string
+              userName:
+                maxLength: 127
+                minLength: 1
+                type: string
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another custom resource
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: userName cannot change; create another custom resource
+              rule: "has(self.userName) ? has(oldSelf.userName) && self.userName == oldSelf.userName : !has(oldSelf.userName)"
+            - message: password takes either secretRef or generate
+              rule: "!has(self.password.secretRef) || !has(self.password.generate)"
+          status:
+            default:
+              observedGeneration: -1
+            properties:
+              conditions:
+                items:
+                  properties:
+                    lastTransitionTime:
+                      maxLength: 64
+                      type: string
+                    message:
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      type: integer
+                    reason:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              drainingSince:
+                maxLength: 1024
+                type: string
+              drift:
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                items:
+                  properties:
+                    index:
+                      format: int64
+                      type: integer
+                    readQueues:
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                default: -1
+                format: int64
+                type: integer
+              secretName:
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: false
     subresources:
       status: {}

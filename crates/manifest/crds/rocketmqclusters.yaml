@@ -57,7 +57,7 @@ spec:
       name: MESSAGE
       priority: 1
       type: string
-    name: v1alpha1
+    name: v1
     schema:
       openAPIV3Schema:
         description: "A RocketMQ-compatible cluster: name servers, broker groups, and their storage."
@@ -139,13 +139,6 @@ spec:
                     required:
                     - name
                     type: object
-                  version:
-                    default: V2
-                    description: "Deprecated: the version of RocketMQ's ACL is always `V2`. `V1` is rejected, but `gantry access import` converts its files. Default: `V2`. Fixed."
-                    enum:
-                    - V1
-                    - V2
-                    type: string
                 type: object
               allowedNamespaces:
                 description: "Label selector of the namespaces whose topics, consumer groups and users may refer to this cluster. Default: none. Operator."
@@ -423,29 +416,6 @@ spec:
                         x-kubernetes-int-or-string: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                  fenced:
-                    description: "Deprecated: replicas cannot be fenced. Replicas that keep running but receive no traffic. Live."
-                    items:
-                      description: A replica that keeps running but receives no traffic.
-                      properties:
-                        group:
-                          description: The index of the replica's broker group, 0 to 999.
-                          format: int32
-                          maximum: 999
-                          minimum: 0
-                          type: integer
-                        ordinal:
-                          description: The replica's ordinal in the broker group, 0 to 4.
-                          format: int32
-                          maximum: 4
-                          minimum: 0
-                          type: integer
-                      required:
-                      - group
-                      - ordinal
-                      type: object
-                    maxItems: 64
-                    type: array
                   flush:
                     default: {}
                     description: Flushing of messages to disk.
@@ -512,9 +482,6 @@ spec:
                     default: {}
                     description: Replication between the replicas of a broker group.
                     properties:
-                      allAckInSyncStateSet:
-                        description: "Whether all replicas in sync store a message before it is acknowledged; only with mode `Controller`. Deprecated: they always do, and false is rejected. Default: true. Live."
-                        type: boolean
                       catchUpBytesPerSecond:
                         description: "The total rate at which a master reads old messages from disk for lagging slaves, in bytes per second, a quantity between 64Ki and 64Gi. Default: unlimited. Live."
                         maxLength: 32
@@ -589,12 +556,6 @@ spec:
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
-                      preferredMaster:
-                        default: Any
-                        description: "Deprecated: the master role never moves back automatically. `Any`, or the ordinal of the preferred master: after a rollout the master role moves back to it. Default: `Any`. Operator."
-                        maxLength: 3
-                        pattern: ^(Any|[0-4])$
-                        type: string
                       primaryUpdate:
                         default: Switchover
                         description: "Whether a switchover precedes the restart of a master; modes `Async` and `Sync` always restart it in place. Default: `Switchover`. Operator."
@@ -647,10 +608,6 @@ spec:
                         maxLength: 32
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
-                      migrateRemaining:
-                        default: false
-                        description: "Deprecated: a group is removed only when its consumers have read everything. Whether unread messages are resent to the remaining broker groups. Default: false. Operator."
-                        type: boolean
                       minDrainTime:
                         description: "The minimum duration of a drain, because clients refresh their routes only every 30 s. Default: `60s`. Operator."
                         maxLength: 32
@@ -695,72 +652,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -768,260 +668,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -1158,26 +824,6 @@ spec:
                         - ReadWriteOnce
                         - ReadWriteOncePod
                         type: string
-                      commitLog:
-                        description: "Deprecated: a broker keeps everything in one directory. A separate volume for the commit log; it cannot be added or removed later."
-                        properties:
-                          size:
-                            description: The size of the volume, a quantity. Staged; volumes only grow.
-                            maxLength: 32
-                            pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
-                            x-kubernetes-int-or-string: true
-                          storageClassName:
-                            description: "The storage class of the volume. Default: that of the Kubernetes cluster. Fixed."
-                            maxLength: 253
-                            minLength: 1
-                            type: string
-                        required:
-                        - size
-                        type: object
-                        x-kubernetes-validations:
-                        - fieldPath: .size
-                          message: "cannot shrink: volumes only grow"
-                          rule: "!has(self.size) || !has(oldSelf.size) || (type(self.size) == int ? quantity('0').add(self.size) : quantity(self.size.replace('B', ''))).compareTo((type(oldSelf.size) == int ? quantity('0').add(oldSelf.size) : quantity(oldSelf.size.replace('B', '')))) >= 0"
                       diskFullPercent:
                         default: 85
                         description: "The disk usage in percent, 50 to 94, above which `whenFull` applies; writes stop 5 points higher. Default: 85. Live."
@@ -1253,9 +899,6 @@ spec:
                       rule: >-
                         has(self.accessMode) == has(oldSelf.accessMode) && (!has(self.accessMode) ||
                         self.accessMode == oldSelf.accessMode)
-                    - fieldPath: .commitLog
-                      message: "cannot be added or removed: stored messages would be left on the old volume"
-                      rule: has(self.commitLog) == has(oldSelf.commitLog)
                   terminationGracePeriod:
                     description: "How long a broker may take to stop, a duration. Default: `120s`. Restart."
                     maxLength: 32
@@ -1287,9 +930,6 @@ spec:
                 - fieldPath: .replication.minInSyncReplicas
                   message: only with replication.mode Controller, and at most replicasPerGroup
                   rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
-                - fieldPath: .replication.allAckInSyncStateSet
-                  message: only with replication.mode Controller; remove it
-                  rule: "!has(self.replication.allAckInSyncStateSet) || self.replication.mode == 'Controller'"
                 - fieldPath: .groupNameTemplate
                   message: "cannot change: clients and stored data know groups by it"
                   rule: >-
@@ -1425,72 +1065,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -1498,260 +1081,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -1902,15 +1251,6 @@ spec:
               controllers:
                 description: "The controllers, which elect masters; only with `brokers.replication.mode: Controller`."
                 properties:
-                  config:
-                    additionalProperties:
-                      maxLength: 1024
-                      nullable: true
-                      type: string
-                    default: {}
-                    description: "Deprecated: all settings of controllers are fields. Additional controller settings by key, at most 128. Live or restart, by key."
-                    maxProperties: 128
-                    type: object
                   failover:
                     default:
                       onControllerLoss: KeepServing
@@ -2001,72 +1341,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -2074,260 +1357,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -2601,72 +1650,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -2674,260 +1666,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -3313,14 +2071,6 @@ spec:
                     - debug
                     - trace
                     type: string
-                  targets:
-                    additionalProperties:
-                      maxLength: 1024
-                      nullable: true
-                      type: string
-                    description: "Deprecated: one level applies to the whole server. Log levels by target name. Live."
-                    maxProperties: 64
-                    type: object
                 type: object
               masterService:
                 default: {}
@@ -3469,72 +2219,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -3542,260 +2235,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -4113,72 +2572,15 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    preference:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 properties:
                                   nodeSelectorTerms:
                                     items:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchFields:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type: array
                                 type: object
                             type: object
@@ -4186,260 +2588,26 @@ spec:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                           podAntiAffinity:
                             properties:
                               preferredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    podAffinityTerm:
-                                      properties:
-                                        labelSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        matchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        mismatchLabelKeys:
-                                          items:
-                                            type: string
-                                          type: array
-                                        namespaceSelector:
-                                          properties:
-                                            matchExpressions:
-                                              items:
-                                                properties:
-                                                  key:
-                                                    type: string
-                                                  operator:
-                                                    type: string
-                                                  values:
-                                                    items:
-                                                      type: string
-                                                    type: array
-                                                type: object
-                                              type: array
-                                            matchLabels:
-                                              additionalProperties:
-                                                nullable: true
-                                                type: string
-                                              type: object
-                                          type: object
-                                        namespaces:
-                                          items:
-                                            type: string
-                                          type: array
-                                        topologyKey:
-                                          type: string
-                                      type: object
-                                    weight:
-                                      type: integer
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                               requiredDuringSchedulingIgnoredDuringExecution:
                                 items:
-                                  properties:
-                                    labelSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    matchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    mismatchLabelKeys:
-                                      items:
-                                        type: string
-                                      type: array
-                                    namespaceSelector:
-                                      properties:
-                                        matchExpressions:
-                                          items:
-                                            properties:
-                                              key:
-                                                type: string
-                                              operator:
-                                                type: string
-                                              values:
-                                                items:
-                                                  type: string
-                                                type: array
-                                            type: object
-                                          type: array
-                                        matchLabels:
-                                          additionalProperties:
-                                            nullable: true
-                                            type: string
-                                          type: object
-                                      type: object
-                                    namespaces:
-                                      items:
-                                        type: string
-                                      type: array
-                                    topologyKey:
-                                      type: string
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 type: array
                             type: object
                         type: object
@@ -4920,7 +3088,7 @@ spec:
                 - Platform
                 type: string
               version:
-                description: "The version of Gantry to run, such as `0.3.0`. Default: the operator's version when the cluster is created, which the cluster keeps until you set another. Restart."
+                description: "The version of Gantry to run, such as `1.0.0`. Default: the operator's version when the cluster is created, which the cluster keeps until you set another. Restart."
                 maxLength: 64
                 type: string
             required:
@@ -5449,10 +3617,6 @@ spec:
                     items:
                       description: A controller.
                       properties:
-                        lastContact:
-                          description: "Deprecated, and never reported: it would change with every heartbeat. See `role`."
-                          maxLength: 1024
-                          type: string
                         nodeId:
                           default: ""
                           description: The controller's node id in the Raft group.
@@ -5484,10 +3648,6 @@ spec:
                     default: 0
                     description: The number of controllers.
                     format: int32
-                    type: integer
-                  term:
-                    description: "Deprecated, and never reported: see the metric `gantry_controller_raft_term`."
-                    format: int64
                     type: integer
                 type: object
               endpoints:
@@ -5563,10 +3723,6 @@ spec:
                     description: "The cause of the change: `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
                     maxLength: 1024
                     type: string
-                  detected:
-                    description: "Deprecated, and never reported: `elected` includes the detection time."
-                    maxLength: 1024
-                    type: string
                   elected:
                     default: ""
                     description: The duration from `at` until a new master was elected.
@@ -5617,10 +3773,6 @@ spec:
                   cause:
                     default: ""
                     description: "The cause of the change: `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
-                    maxLength: 1024
-                    type: string
-                  detected:
-                    description: "Deprecated, and never reported: `elected` includes the detection time."
                     maxLength: 1024
                     type: string
                   elected:
@@ -5925,6 +4077,3403 @@ spec:
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$')
     served: true
     storage: true
+    subresources:
+      scale:
+        labelSelectorPath: .status.brokers.selector
+        specReplicasPath: .spec.brokers.groups
+        statusReplicasPath: .status.brokers.groups
+      status: {}
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .spec.brokers.groups
+      name: DESIRED
+      type: integer
+    - jsonPath: .status.brokers.groups
+      name: GROUPS
+      type: integer
+    - jsonPath: .status.brokers.writableGroups
+      name: WRITABLE
+      type: integer
+    - jsonPath: .status.brokers.members
+      name: MEMBERS
+      type: integer
+    - jsonPath: .status.brokers.inSyncMembers
+      name: INSYNC
+      type: integer
+    - jsonPath: .status.version
+      name: VERSION
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    - jsonPath: .spec.brokers.replication.mode
+      name: MODE
+      priority: 1
+      type: string
+    - jsonPath: .status.controllers.leader
+      name: LEADER
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: MESSAGE
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        properties:
+          spec:
+            properties:
+              acl:
+                default: {}
+                properties:
+                  defaultPolicy:
+                    default: Deny
+                    enum:
+                    - Deny
+                    - Allow
+                    type: string
+                  enabled:
+                    default: false
+                    type: boolean
+                  enforcement:
+                    default: Enforce
+                    enum:
+                    - Report
+                    - Enforce
+                    type: string
+                  quotas:
+                    properties:
+                      connections:
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 0
+                        type: integer
+                      enforcement:
+                        default: Enforce
+                        enum:
+                        - Report
+                        - Enforce
+                        type: string
+                      receiveBytesPerSecond:
+                        maxLength: 32
+                        pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      requestsPerSecond:
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 0
+                        type: integer
+                      sendBytesPerSecond:
+                        maxLength: 32
+                        pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                    type: object
+                  superUserSecretRef:
+                    properties:
+                      name:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
+              allowedNamespaces:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              archive:
+                properties:
+                  caSecretRef:
+                    properties:
+                      name:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  credentials:
+                    properties:
+                      secretRef:
+                        properties:
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      workloadIdentity:
+                        default: false
+                        type: boolean
+                    type: object
+                    x-kubernetes-validations:
+                    - message: "needs either secretRef or workloadIdentity: true"
+                      rule: has(self.secretRef) != self.workloadIdentity
+                  encryption:
+                    properties:
+                      secretRef:
+                        properties:
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
+                  endpoint:
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  interval:
+                    default: 5s
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  maxLag:
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  primary:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  region:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  retention:
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  site:
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  url:
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  virtualHosted:
+                    type: boolean
+                  window:
+                    default: 7d
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .url
+                  message: "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders"
+                  rule: has(self.url) && self.url.matches('^((s3|gs|az)://[^@?]+|file:///.*)$')
+                - fieldPath: .endpoint
+                  message: must be a URL with https:// or http:// and no credentials
+                  rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[^@?]+$')"
+                - fieldPath: .interval
+                  message: must be between 1s and 5m
+                  rule: >-
+                    self.interval.contains('d') || (duration(self.interval) >= duration('1s') &&
+                    duration(self.interval) <= duration('5m'))
+                - fieldPath: .maxLag
+                  message: must be at least three times interval; remove it for no limit
+                  rule: "!has(self.maxLag) || self.maxLag.contains('d') || self.interval.contains('d') || duration(self.maxLag) >= duration(self.interval) + duration(self.interval) + duration(self.interval)"
+                - fieldPath: .primary
+                  message: "site and primary must be set together: site names this site, and primary the one that accepts messages"
+                  rule: has(self.site) == has(self.primary)
+              brokers:
+                properties:
+                  autoCreateConsumerGroups:
+                    default: true
+                    type: boolean
+                  autoCreateTopics:
+                    default: false
+                    type: boolean
+                  config:
+                    default: {}
+                    maxProperties: 128
+                    properties:
+                      adminPort:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      adminTokenFile:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      allAckInSyncStateSet:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveDisplace:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveGroups:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveHandover:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveNextGroup:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveOwner:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      archiveRejoin:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      bindAddress:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerClusterName:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerIP1:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerIP2:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerId:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerName:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerPermission:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      brokerRole:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      configRevision:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      controllerAddr:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      enableControllerMode:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      expectedStoreId:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      flushDiskType:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      haAddress:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      haListenPort:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      haMasterAddress:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      healthPort:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      inSyncReplicas:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      listenPort:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      listeners:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      mappedFileSizeCommitLog:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      memberAddress:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      minInSyncReplicas:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      namesrvAddr:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      pastRedirects:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      podIP:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      podName:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      relayedSince:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      secureListenPort:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      storePathCommitLog:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      storePathRootDir:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  flush:
+                    default: {}
+                    properties:
+                      interval:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      mode:
+                        default: Async
+                        enum:
+                        - Async
+                        - Sync
+                        type: string
+                    type: object
+                  groupIndexes:
+                    items:
+                      format: int32
+                      maximum: 999
+                      minimum: 0
+                      type: integer
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  groupNameTemplate:
+                    default: "{cluster}-broker-{group}"
+                    maxLength: 127
+                    type: string
+                  groups:
+                    default: 2
+                    format: int32
+                    maximum: 64
+                    minimum: 0
+                    type: integer
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  remove:
+                    items:
+                      format: int32
+                      maximum: 999
+                      minimum: 0
+                      type: integer
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  replicasPerGroup:
+                    default: 2
+                    format: int32
+                    maximum: 5
+                    minimum: 1
+                    type: integer
+                  replication:
+                    default: {}
+                    properties:
+                      catchUpBytesPerSecond:
+                        maxLength: 32
+                        pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      maxSlaveLag:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      minInSyncReplicas:
+                        format: int32
+                        maximum: 5
+                        minimum: 1
+                        type: integer
+                      mode:
+                        default: Async
+                        enum:
+                        - Async
+                        - Sync
+                        - Controller
+                        type: string
+                      requiredAcks:
+                        format: int32
+                        maximum: 5
+                        minimum: 2
+                        type: integer
+                    type: object
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  rollout:
+                    default: {}
+                    properties:
+                      approval:
+                        default: Automatic
+                        enum:
+                        - Automatic
+                        - Supervised
+                        type: string
+                      maxGroupsInParallel:
+                        format: int32
+                        maximum: 8
+                        minimum: 1
+                        type: integer
+                      pauseBetween:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      primaryUpdate:
+                        default: Switchover
+                        enum:
+                        - Switchover
+                        - Restart
+                        type: string
+                      window:
+                        default: []
+                        items:
+                          properties:
+                            duration:
+                              maxLength: 32
+                              pattern: ^([0-9]+(ms|s|m|h|d))+$
+                              type: string
+                            schedule:
+                              maxLength: 64
+                              minLength: 9
+                              type: string
+                          required:
+                          - duration
+                          - schedule
+                          type: object
+                        maxItems: 8
+                        type: array
+                    type: object
+                  scaleIn:
+                    default: {}
+                    properties:
+                      drainTimeout:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      idleGroups:
+                        default: Block
+                        enum:
+                        - Block
+                        - Drop
+                        type: string
+                      ignoreIdleGroupsAfter:
+                        default: 0s
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      minDrainTime:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      policy:
+                        default: Drain
+                        enum:
+                        - Drain
+                        - Refuse
+                        - Force
+                        type: string
+                      retainedMessages:
+                        default: Block
+                        enum:
+                        - Block
+                        - Drop
+                        type: string
+                    type: object
+                  scaleOut:
+                    default: {}
+                    properties:
+                      readOnlyTime:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  slaveRead:
+                    default: true
+                    type: boolean
+                  storage:
+                    properties:
+                      accessMode:
+                        default: ReadWriteOnce
+                        enum:
+                        - ReadWriteOnce
+                        - ReadWriteOncePod
+                        type: string
+                      diskFullPercent:
+                        default: 85
+                        format: int32
+                        maximum: 94
+                        minimum: 50
+                        type: integer
+                      fileReservedTime:
+                        default: 72h
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      onLostVolume:
+                        default: Block
+                        enum:
+                        - Block
+                        - Replace
+                        type: string
+                      size:
+                        maxLength: 32
+                        pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      storageClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      type:
+                        default: PersistentVolumeClaim
+                        enum:
+                        - PersistentVolumeClaim
+                        - EmptyDir
+                        type: string
+                      volumeAttributesClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      whenFull:
+                        enum:
+                        - DeleteOldest
+                        - RejectSends
+                        - null
+                        type: string
+                      whenScaled:
+                        default: Retain
+                        enum:
+                        - Retain
+                        - Delete
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .size
+                      message: required with storage.type PersistentVolumeClaim, for example 10Gi
+                      rule: self.type != 'PersistentVolumeClaim' || has(self.size)
+                    - fieldPath: .type
+                      message: "cannot change: stored messages would be left on the old volume"
+                      rule: >-
+                        has(self.type) == has(oldSelf.type) && (!has(self.type) || self.type ==
+                        oldSelf.type)
+                    - fieldPath: .accessMode
+                      message: "cannot change: volumes keep their access mode"
+                      rule: >-
+                        has(self.accessMode) == has(oldSelf.accessMode) && (!has(self.accessMode) ||
+                        self.accessMode == oldSelf.accessMode)
+                  terminationGracePeriod:
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  topicInheritance:
+                    default: CopyUnmanaged
+                    enum:
+                    - None
+                    - CopyUnmanaged
+                    type: string
+                required:
+                - storage
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .groups
+                  message: must be the number of entries in groupIndexes; to scale, change both
+                  rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || self.groupIndexes.size() == self.groups"
+                - fieldPath: .remove
+                  message: not with groupIndexes, which names the broker groups that stay; remove it
+                  rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
+                - fieldPath: .replication.mode
+                  message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
+                  rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
+                - fieldPath: .replication.requiredAcks
+                  message: only with replication.mode Sync, and at most replicasPerGroup
+                  rule: "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks <= self.replicasPerGroup)"
+                - fieldPath: .replication.minInSyncReplicas
+                  message: only with replication.mode Controller, and at most replicasPerGroup
+                  rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
+                - fieldPath: .groupNameTemplate
+                  message: "cannot change: clients and stored data know groups by it"
+                  rule: >-
+                    has(self.groupNameTemplate) == has(oldSelf.groupNameTemplate) &&
+                    (!has(self.groupNameTemplate) || self.groupNameTemplate == oldSelf.groupNameTemplate)
+                - fieldPath: .groupNameTemplate
+                  message: must contain {group}, so that each group has its own name
+                  rule: >-
+                    self.groupNameTemplate.contains('{group}') ||
+                    self.groupNameTemplate.contains('{letter}')
+                - fieldPath: .flush.mode
+                  message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
+                  rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
+                - fieldPath: .config
+                  message: >-
+                    keys that define a member's identity cannot be set; remove them. Instead of
+                    flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
+                    brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
+                    listenPort and brokerIP1 listeners
+                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
+                - fieldPath: .config.mappedFileSizeCommitLog
+                  message: "cannot change: the files of stored messages have that size"
+                  rule: >-
+                    has(self.config.mappedFileSizeCommitLog) ==
+                    has(oldSelf.config.mappedFileSizeCommitLog) && (!has(self.config.mappedFileSizeCommitLog) ||
+                    self.config.mappedFileSizeCommitLog == oldSelf.config.mappedFileSizeCommitLog)
+              clusterName:
+                maxLength: 64
+                minLength: 1
+                type: string
+              commonMetadata:
+                properties:
+                  annotations:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  labels:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                type: object
+              console:
+                default: {}
+                properties:
+                  enabled:
+                    default: false
+                    type: boolean
+                  hosts:
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                  networkPolicyPeers:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                  passwordSecretRef:
+                    properties:
+                      name:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  readOnly:
+                    default: false
+                    type: boolean
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default: {}
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                  serviceAccountName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  trustedHeader:
+                    properties:
+                      from:
+                        items:
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                      name:
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                    required:
+                    - from
+                    - name
+                    type: object
+                type: object
+              controllers:
+                properties:
+                  failover:
+                    default:
+                      onControllerLoss: KeepServing
+                      unclean: Never
+                    properties:
+                      electionTimeout:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      heartbeatInterval:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      leaseDuration:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      onControllerLoss:
+                        default: KeepServing
+                        enum:
+                        - KeepServing
+                        - StopWrites
+                        type: string
+                      unclean:
+                        default: Never
+                        enum:
+                        - Never
+                        - Manual
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .electionTimeout
+                      message: "must be more than 500ms longer than leaseDuration: two masters could acknowledge"
+                      rule: "(has(self.electionTimeout) ? self.electionTimeout : \"3s\").contains('d') || (has(self.leaseDuration) ? self.leaseDuration : \"2s\").contains('d') || duration(has(self.electionTimeout) ? self.electionTimeout : \"3s\") > duration(has(self.leaseDuration) ? self.leaseDuration : \"2s\") + duration('500ms')"
+                    - fieldPath: .leaseDuration
+                      message: "must be longer than heartbeatInterval: every lease would expire"
+                      rule: "(has(self.leaseDuration) ? self.leaseDuration : \"2s\").contains('d') || (has(self.heartbeatInterval) ? self.heartbeatInterval : \"500ms\").contains('d') || duration(has(self.leaseDuration) ? self.leaseDuration : \"2s\") > duration(has(self.heartbeatInterval) ? self.heartbeatInterval : \"500ms\") + duration('0s')"
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  replicas:
+                    default: 3
+                    format: int32
+                    maximum: 5
+                    minimum: 1
+                    type: integer
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  storage:
+                    default:
+                      size: 2Gi
+                    properties:
+                      size:
+                        default: 2Gi
+                        maxLength: 32
+                        pattern: ^\+?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]iB?|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      storageClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .size
+                      message: "cannot shrink: volumes only grow"
+                      rule: "!has(self.size) || !has(oldSelf.size) || (type(self.size) == int ? quantity('0').add(self.size) : quantity(self.size.replace('B', ''))).compareTo((type(oldSelf.size) == int ? quantity('0').add(oldSelf.size) : quantity(oldSelf.size.replace('B', '')))) >= 0"
+                    - fieldPath: .storageClassName
+                      message: "cannot change: volumes keep their class"
+                      rule: >-
+                        has(self.storageClassName) == has(oldSelf.storageClassName) &&
+                        (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .replicas
+                  message: must be 1, 3 or 5
+                  rule: self.replicas in [1, 3, 5]
+              deletion:
+                default: {}
+                properties:
+                  policy:
+                    default: Retain
+                    enum:
+                    - Retain
+                    - Delete
+                    type: string
+                  protection:
+                    default: false
+                    type: boolean
+                type: object
+              dns:
+                default: {}
+                properties:
+                  clusterDomain:
+                    default: cluster.local
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                type: object
+              gateway:
+                default: {}
+                properties:
+                  autoscaling:
+                    properties:
+                      max:
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      min:
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      targetCPUPercent:
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                    required:
+                    - max
+                    - min
+                    type: object
+                  config:
+                    default: {}
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  enabled:
+                    default: false
+                    type: boolean
+                  networkPolicyPeers:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  replicas:
+                    default: 2
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  service:
+                    default: {}
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      type:
+                        default: ClusterIP
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                type: object
+              image:
+                default: {}
+                properties:
+                  overrides:
+                    default: {}
+                    properties:
+                      broker:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      console:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      controller:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      gateway:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      namesrv:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      proxy:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                    type: object
+                  prefix:
+                    maxLength: 253
+                    type: string
+                  pullPolicy:
+                    default: IfNotPresent
+                    enum:
+                    - Always
+                    - IfNotPresent
+                    - Never
+                    type: string
+                  pullSecrets:
+                    items:
+                      properties:
+                        name:
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                type: object
+              listeners:
+                default:
+                - loadBalancer: {}
+                  name: internal
+                  nodePort:
+                    addressType: ExternalIP
+                  port: 10911
+                  tls:
+                    mode: Disabled
+                  type: PodService
+                items:
+                  properties:
+                    advertised:
+                      properties:
+                        hostTemplate:
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        portTemplate:
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                      type: object
+                    loadBalancer:
+                      default: {}
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 1024
+                            nullable: true
+                            type: string
+                          maxProperties: 64
+                          type: object
+                        class:
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        sourceRanges:
+                          items:
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          maxItems: 64
+                          type: array
+                      type: object
+                    name:
+                      maxLength: 12
+                      pattern: ^[a-z][a-z0-9]{0,11}$
+                      type: string
+                    nameServerPort:
+                      format: int32
+                      maximum: 65535
+                      minimum: 1024
+                      type: integer
+                    networkPolicyPeers:
+                      items:
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      maxItems: 64
+                      type: array
+                    nodePort:
+                      default: {}
+                      properties:
+                        addressType:
+                          default: ExternalIP
+                          enum:
+                          - ExternalIP
+                          - InternalIP
+                          type: string
+                        base:
+                          format: int32
+                          maximum: 65535
+                          minimum: 1024
+                          type: integer
+                      type: object
+                    port:
+                      format: int32
+                      maximum: 65535
+                      minimum: 1024
+                      type: integer
+                    tls:
+                      default: {}
+                      properties:
+                        mode:
+                          default: Disabled
+                          enum:
+                          - Disabled
+                          - Permissive
+                          - Required
+                          type: string
+                      type: object
+                    type:
+                      enum:
+                      - PodIP
+                      - PodService
+                      - NodePort
+                      - LoadBalancer
+                      - HostNetwork
+                      - Template
+                      - NodeLocal
+                      type: string
+                  required:
+                  - name
+                  - port
+                  - type
+                  type: object
+                  x-kubernetes-validations:
+                  - fieldPath: .port
+                    message: is taken by replication, health or administration; choose another
+                    rule: "!(self.port in [5557, 5558, 5559, 5560, 10912, 10914])"
+                  - fieldPath: .advertised
+                    message: a listener of type Template needs advertised.hostTemplate
+                    rule: >-
+                      self.type != 'Template' || (has(self.advertised) &&
+                      has(self.advertised.hostTemplate))
+                  - fieldPath: .loadBalancer.class
+                    message: "cannot change: a load balancer keeps its class; give the listener another name"
+                    rule: >-
+                      has(self.loadBalancer.class) == has(oldSelf.loadBalancer.class) &&
+                      (!has(self.loadBalancer.class) || self.loadBalancer.class == oldSelf.loadBalancer.class)
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              logging:
+                default: {}
+                properties:
+                  format:
+                    default: Json
+                    enum:
+                    - Json
+                    - Text
+                    type: string
+                  level:
+                    default: info
+                    enum:
+                    - error
+                    - warn
+                    - info
+                    - debug
+                    - trace
+                    type: string
+                type: object
+              masterService:
+                default: {}
+                properties:
+                  enabled:
+                    default: false
+                    type: boolean
+                type: object
+              monitoring:
+                default: {}
+                properties:
+                  dashboards:
+                    default: {}
+                    properties:
+                      enabled:
+                        default: false
+                        type: boolean
+                    type: object
+                  podMonitor:
+                    default: {}
+                    properties:
+                      enabled:
+                        default: false
+                        type: boolean
+                      interval:
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h|d))+$
+                        type: string
+                      labels:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  prometheusRule:
+                    default: {}
+                    properties:
+                      enabled:
+                        default: false
+                        type: boolean
+                      labels:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      runbookUrl:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                    type: object
+                type: object
+              nameServers:
+                default: {}
+                properties:
+                  config:
+                    default: {}
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  external:
+                    items:
+                      maxLength: 259
+                      minLength: 3
+                      type: string
+                    maxItems: 9
+                    type: array
+                  externalAccess:
+                    default: ReadOnly
+                    enum:
+                    - ReadOnly
+                    - ReadWrite
+                    type: string
+                  externalListener:
+                    default: internal
+                    maxLength: 12
+                    minLength: 1
+                    type: string
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  replicas:
+                    default: 3
+                    format: int32
+                    maximum: 9
+                    minimum: 1
+                    type: integer
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  warmUp:
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                type: object
+              namespaceLimits:
+                properties:
+                  groups:
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                  queues:
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                  topics:
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                  users:
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                type: object
+              networkPolicy:
+                default: {}
+                properties:
+                  enabled:
+                    default: true
+                    type: boolean
+                type: object
+              paused:
+                default: false
+                type: boolean
+              podDisruptionBudget:
+                default: {}
+                properties:
+                  enabled:
+                    default: true
+                    type: boolean
+                type: object
+              proxy:
+                default: {}
+                properties:
+                  autoscaling:
+                    properties:
+                      max:
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      min:
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      targetCPUPercent:
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                    required:
+                    - max
+                    - min
+                    type: object
+                  config:
+                    default: {}
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  enabled:
+                    default: false
+                    type: boolean
+                  networkPolicyPeers:
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  remoting:
+                    properties:
+                      advertised:
+                        maxLength: 261
+                        minLength: 1
+                        type: string
+                      enabled:
+                        default: true
+                        type: boolean
+                      service:
+                        default: {}
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                            maxProperties: 64
+                            type: object
+                          nodePort:
+                            format: int32
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          type:
+                            default: ClusterIP
+                            enum:
+                            - ClusterIP
+                            - NodePort
+                            - LoadBalancer
+                            type: string
+                        type: object
+                    type: object
+                  replicas:
+                    default: 2
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    properties:
+                      affinity:
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      type: object
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    type: array
+                                type: object
+                            type: object
+                          podAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                          podAntiAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      antiAffinity:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      minZones:
+                        format: int32
+                        maximum: 16
+                        minimum: 1
+                        type: integer
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        items:
+                          properties:
+                            effect:
+                              type: string
+                            key:
+                              type: string
+                            operator:
+                              type: string
+                            tolerationSeconds:
+                              type: integer
+                            value:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        items:
+                          properties:
+                            labelSelector:
+                              properties:
+                                matchExpressions:
+                                  items:
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        type: string
+                                      values:
+                                        items:
+                                          type: string
+                                        type: array
+                                    type: object
+                                  type: array
+                                matchLabels:
+                                  additionalProperties:
+                                    nullable: true
+                                    type: string
+                                  type: object
+                              type: object
+                            matchLabelKeys:
+                              items:
+                                type: string
+                              type: array
+                            maxSkew:
+                              type: integer
+                            minDomains:
+                              type: integer
+                            nodeAffinityPolicy:
+                              type: string
+                            nodeTaintsPolicy:
+                              type: string
+                            topologyKey:
+                              type: string
+                            whenUnsatisfiable:
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  service:
+                    default: {}
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        maxProperties: 64
+                        type: object
+                      type:
+                        default: ClusterIP
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                type: object
+              relay:
+                properties:
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  podTemplate:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  priorityClassName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  resources:
+                    default: {}
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  tolerations:
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                type: object
+              restore:
+                properties:
+                  allowMissingMessages:
+                    type: boolean
+                  from:
+                    properties:
+                      caSecretRef:
+                        properties:
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      credentials:
+                        properties:
+                          secretRef:
+                            properties:
+                              name:
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          workloadIdentity:
+                            default: false
+                            type: boolean
+                        type: object
+                        x-kubernetes-validations:
+                        - message: "needs either secretRef or workloadIdentity: true"
+                          rule: has(self.secretRef) != self.workloadIdentity
+                      encryption:
+                        properties:
+                          secretRef:
+                            properties:
+                              name:
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                        required:
+                        - secretRef
+                        type: object
+                      endpoint:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      region:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      url:
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      virtualHosted:
+                        type: boolean
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .url
+                      message: "required: a URL with s3://, gs://, az:// or file:// and no credentials, such as s3://backups/orders"
+                      rule: has(self.url) && self.url.matches('^((s3|gs|az)://[^@?]+|file:///.*)$')
+                    - fieldPath: .endpoint
+                      message: must be a URL with https:// or http:// and no credentials
+                      rule: "!has(self.endpoint) || self.endpoint.matches('^https?://[^@?]+$')"
+                  time:
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .time
+                  message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
+                  rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
+              serviceAccountName:
+                maxLength: 253
+                minLength: 1
+                type: string
+              stopped:
+                default: false
+                type: boolean
+              tls:
+                properties:
+                  alternativeNames:
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                  certificate:
+                    properties:
+                      commonName:
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      internalNames:
+                        default: All
+                        enum:
+                        - All
+                        - Qualified
+                        - None
+                        type: string
+                      keyType:
+                        default: ECDSA256
+                        enum:
+                        - ECDSA256
+                        - ECDSA384
+                        - RSA2048
+                        - RSA3072
+                        - RSA4096
+                        type: string
+                      subject:
+                        properties:
+                          countries:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                          localities:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                          organizationalUnits:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                          organizations:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                          provinces:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                        type: object
+                    type: object
+                  clientAuth:
+                    default: None
+                    enum:
+                    - None
+                    - Optional
+                    - Required
+                    type: string
+                  internal:
+                    default: Disabled
+                    enum:
+                    - Disabled
+                    - Required
+                    type: string
+                  issuer:
+                    default: {}
+                    properties:
+                      issuerRef:
+                        properties:
+                          group:
+                            default: cert-manager.io
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            default: Issuer
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      secretName:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      type:
+                        default: SelfSigned
+                        enum:
+                        - SelfSigned
+                        - CertManager
+                        - Secret
+                        type: string
+                    type: object
+                  renewBefore:
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                  validity:
+                    default: 2160h
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h|d))+$
+                    type: string
+                type: object
+              userIds:
+                default: Fixed
+                enum:
+                - Fixed
+                - Platform
+                type: string
+              version:
+                maxLength: 64
+                type: string
+            required:
+            - brokers
+            type: object
+            x-kubernetes-validations:
+            - fieldPath: .clusterName
+              message: "cannot change: clients and stored data know the cluster by it"
+              rule: >-
+                has(self.clusterName) == has(oldSelf.clusterName) && (!has(self.clusterName) ||
+                self.clusterName == oldSelf.clusterName)
+            - fieldPath: .controllers
+              message: only with brokers.replication.mode Controller; remove it
+              rule: self.brokers.replication.mode == 'Controller' || !has(self.controllers)
+            - fieldPath: .brokers.replication.mode
+              message: "cannot change from Controller to another mode: nothing would elect masters any more"
+              rule: >-
+                oldSelf.brokers.replication.mode != 'Controller' ||
+                self.brokers.replication.mode == 'Controller'
+            - fieldPath: .acl.superUserSecretRef
+              message: "required with acl.enabled: the cluster cannot be administered without a super user"
+              rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
+            - fieldPath: .listeners
+              message: >-
+                a listener with tls.mode Permissive or Required needs spec.tls, which
+                configures the certificate issuer
+              rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
+            - fieldPath: .listeners
+              message: >-
+                one listener must be named internal and have type PodIP, PodService, NodeLocal
+                or HostNetwork
+              rule: >-
+                self.listeners.exists_one(l, l.name == 'internal' && l.type in ['PodIP',
+                'PodService', 'NodeLocal', 'HostNetwork'])
+            - fieldPath: .listeners
+              message: "ports of listeners must differ, and not by 2: each listener also opens the port two below its own"
+              rule: >-
+                self.listeners.all(a, self.listeners.exists_one(b, b.port == a.port || b.port
+                == a.port - 2 || b.port == a.port + 2))
+            - fieldPath: .listeners
+              message: only one listener may have type HostNetwork
+              rule: self.listeners.filter(l, l.type == 'HostNetwork').size() <= 1
+            - fieldPath: .restore
+              message: "needs restore.from or spec.archive: there is nothing to restore"
+              rule: "!has(self.restore) || has(self.restore.from) || has(self.archive)"
+          status:
+            default:
+              observedGeneration: -1
+            properties:
+              admissionChanges:
+                items:
+                  properties:
+                    fields:
+                      default: ""
+                      maxLength: 1024
+                      type: string
+                    hash:
+                      default: ""
+                      maxLength: 1024
+                      type: string
+                    object:
+                      default: ""
+                      maxLength: 1024
+                      type: string
+                  type: object
+                maxItems: 256
+                type: array
+              archive:
+                properties:
+                  groups:
+                    default: []
+                    items:
+                      properties:
+                        claim:
+                          maxLength: 1024
+                          type: string
+                        gaps:
+                          format: int64
+                          type: integer
+                        index:
+                          format: int32
+                          type: integer
+                        joinedLater:
+                          type: boolean
+                        lagSeconds:
+                          format: int64
+                          type: integer
+                        maxLagSeconds:
+                          format: int64
+                          type: integer
+                        message:
+                          maxLength: 1024
+                          type: string
+                        name:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        primaryActivity:
+                          maxLength: 1024
+                          type: string
+                        primarySite:
+                          maxLength: 1024
+                          type: string
+                        reason:
+                          maxLength: 1024
+                          type: string
+                        restorableFrom:
+                          maxLength: 1024
+                          type: string
+                        restorableTo:
+                          maxLength: 1024
+                          type: string
+                        role:
+                          default: Primary
+                          maxLength: 1024
+                          type: string
+                        served:
+                          default: false
+                          type: boolean
+                        strandedBytes:
+                          format: int64
+                          type: integer
+                      required:
+                      - index
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - index
+                    x-kubernetes-list-type: map
+                  groupsFromArchive:
+                    type: boolean
+                  groupsPending:
+                    type: boolean
+                  missingGroups:
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  owner:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  restorableFrom:
+                    maxLength: 1024
+                    type: string
+                  restorableTo:
+                    maxLength: 1024
+                    type: string
+                  restoreTime:
+                    maxLength: 1024
+                    type: string
+                  role:
+                    default: Primary
+                    maxLength: 1024
+                    type: string
+                  uncertainGroups:
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+              brokers:
+                default:
+                  groupStatuses: []
+                  groups: 0
+                  inSyncMembers: 0
+                  members: 0
+                  nextGroupIndex: 0
+                  readyGroups: 0
+                  writableGroups: 0
+                properties:
+                  durability:
+                    maxLength: 1024
+                    type: string
+                  groupStatuses:
+                    default: []
+                    items:
+                      properties:
+                        drain:
+                          properties:
+                            phase:
+                              default: ""
+                              maxLength: 1024
+                              type: string
+                            remainingMessages:
+                              default: 0
+                              format: int64
+                              type: integer
+                            startedAt:
+                              maxLength: 1024
+                              type: string
+                            topLags:
+                              default: []
+                              items:
+                                maxLength: 1024
+                                type: string
+                              maxItems: 10
+                              type: array
+                          type: object
+                        epoch:
+                          format: int64
+                          type: integer
+                        inSync:
+                          default: []
+                          items:
+                            format: int32
+                            type: integer
+                          maxItems: 5
+                          type: array
+                        index:
+                          format: int32
+                          type: integer
+                        master:
+                          maxLength: 1024
+                          type: string
+                        members:
+                          default: []
+                          items:
+                            properties:
+                              address:
+                                maxLength: 1024
+                                type: string
+                              brokerId:
+                                format: int64
+                                type: integer
+                              configHash:
+                                maxLength: 1024
+                                type: string
+                              diskUsedPercent:
+                                format: int32
+                                type: integer
+                              lagBytes:
+                                format: int64
+                                type: integer
+                              message:
+                                maxLength: 1024
+                                type: string
+                              ordinal:
+                                format: int32
+                                type: integer
+                              pod:
+                                default: ""
+                                maxLength: 1024
+                                type: string
+                              ready:
+                                default: false
+                                type: boolean
+                              role:
+                                maxLength: 1024
+                                type: string
+                              storeId:
+                                maxLength: 1024
+                                type: string
+                              warnings:
+                                items:
+                                  properties:
+                                    message:
+                                      default: ""
+                                      maxLength: 1024
+                                      type: string
+                                    reason:
+                                      default: ""
+                                      maxLength: 1024
+                                      type: string
+                                  type: object
+                                maxItems: 16
+                                type: array
+                            required:
+                            - ordinal
+                            type: object
+                          maxItems: 5
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - ordinal
+                          x-kubernetes-list-type: map
+                        name:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        state:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                      required:
+                      - index
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - index
+                    x-kubernetes-list-type: map
+                  groups:
+                    default: 0
+                    format: int32
+                    type: integer
+                  inSyncMembers:
+                    default: 0
+                    format: int32
+                    type: integer
+                  members:
+                    default: 0
+                    format: int32
+                    type: integer
+                  mqttHomeGroup:
+                    maxLength: 1024
+                    type: string
+                  nextGroupIndex:
+                    default: 0
+                    format: int32
+                    type: integer
+                  readyGroups:
+                    default: 0
+                    format: int32
+                    type: integer
+                  selector:
+                    maxLength: 1024
+                    type: string
+                  writableGroups:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              certificates:
+                default: []
+                items:
+                  properties:
+                    name:
+                      default: ""
+                      maxLength: 1024
+                      type: string
+                    notAfter:
+                      default: ""
+                      maxLength: 1024
+                      type: string
+                  type: object
+                maxItems: 64
+                type: array
+              conditions:
+                default: []
+                items:
+                  properties:
+                    lastTransitionTime:
+                      maxLength: 64
+                      type: string
+                    message:
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      type: integer
+                    reason:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              console:
+                properties:
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              controllers:
+                properties:
+                  identity:
+                    maxLength: 1024
+                    type: string
+                  initialized:
+                    default: false
+                    type: boolean
+                  leader:
+                    maxLength: 1024
+                    type: string
+                  members:
+                    default: []
+                    items:
+                      properties:
+                        nodeId:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        pod:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        ready:
+                          default: false
+                          type: boolean
+                        role:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 5
+                    type: array
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              endpoints:
+                default:
+                  byListener: {}
+                properties:
+                  amqp:
+                    maxLength: 1024
+                    type: string
+                  byListener:
+                    additionalProperties:
+                      items:
+                        maxLength: 1024
+                        type: string
+                      maxItems: 64
+                      nullable: true
+                      type: array
+                    default: {}
+                    maxProperties: 64
+                    type: object
+                  console:
+                    maxLength: 1024
+                    type: string
+                  mqtt:
+                    maxLength: 1024
+                    type: string
+                  nameServerIPs:
+                    maxLength: 1024
+                    type: string
+                  nameServers:
+                    maxLength: 1024
+                    type: string
+                  proxy:
+                    maxLength: 1024
+                    type: string
+                  proxyRemoting:
+                    maxLength: 1024
+                    type: string
+                type: object
+              gateway:
+                properties:
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              lastFailover:
+                properties:
+                  at:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  cause:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  elected:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  epoch:
+                    default: 0
+                    format: int64
+                    type: integer
+                  from:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  group:
+                    default: 0
+                    format: int32
+                    type: integer
+                  possibleLoss:
+                    default: false
+                    type: boolean
+                  to:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  writable:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                type: object
+              lossyFailover:
+                properties:
+                  at:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  cause:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  elected:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  epoch:
+                    default: 0
+                    format: int64
+                    type: integer
+                  from:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  group:
+                    default: 0
+                    format: int32
+                    type: integer
+                  possibleLoss:
+                    default: false
+                    type: boolean
+                  to:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  writable:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                type: object
+              nameServers:
+                default:
+                  ready: 0
+                  replicas: 0
+                properties:
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              observedGeneration:
+                default: -1
+                format: int64
+                type: integer
+              operator:
+                default:
+                  version: ""
+                properties:
+                  imagePrefix:
+                    maxLength: 1024
+                    type: string
+                  pullSecrets:
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  version:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                type: object
+              proxy:
+                properties:
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              relay:
+                properties:
+                  nodesWithoutRelay:
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 16
+                    type: array
+                  ready:
+                    default: 0
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    format: int32
+                    type: integer
+                type: object
+              rollout:
+                properties:
+                  current:
+                    maxLength: 1024
+                    type: string
+                  done:
+                    default: 0
+                    format: int32
+                    type: integer
+                  id:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  reason:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  total:
+                    default: 0
+                    format: int32
+                    type: integer
+                  waitingFor:
+                    maxLength: 1024
+                    type: string
+                  waitingReason:
+                    maxLength: 1024
+                    type: string
+                type: object
+              storage:
+                default:
+                  lost: []
+                  resizing: []
+                properties:
+                  lost:
+                    default: []
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  mayBeLost:
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                  resizing:
+                    default: []
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+              targetVersion:
+                maxLength: 1024
+                type: string
+              topics:
+                properties:
+                  moves:
+                    default: []
+                    items:
+                      properties:
+                        message:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        phase:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                        topic:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  omitted:
+                    default: 0
+                    format: int32
+                    type: integer
+                  ordered:
+                    default: []
+                    items:
+                      properties:
+                        groups:
+                          default: []
+                          items:
+                            format: int32
+                            type: integer
+                          maxItems: 64
+                          type: array
+                        spread:
+                          type: boolean
+                        topic:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  placed:
+                    default: []
+                    items:
+                      properties:
+                        groups:
+                          default: []
+                          items:
+                            format: int32
+                            type: integer
+                          maxItems: 64
+                          type: array
+                        spread:
+                          type: boolean
+                        topic:
+                          default: ""
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  withoutList:
+                    default: []
+                    items:
+                      maxLength: 1024
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+              version:
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: >-
+            metadata.name must start with a lower-case letter, continue with lower-case
+            letters, digits and dashes, not end with a dash, and have at most 36 characters
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,34}[a-z0-9])?$')
+    served: true
+    storage: false
     subresources:
       scale:
         labelSelectorPath: .status.brokers.selector

@@ -124,7 +124,7 @@ mod tests {
 
     fn manifest(more: Value) -> Validated {
         let mut document = json!({
-            "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
+            "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
             "spec": { "version": "0.3.0", "brokers": { "storage": { "size": "1Gi" } } },
         });
         merge(&mut document["spec"], more);

@@ -50,7 +50,7 @@ pub mod status;
 mod storage;
 
 pub use archive::{Archive, Credentials, Encryption, Location, Restore};
-pub use brokers::{Brokers, FencedMember, Flush, FlushMode, Replication, ReplicationMode};
+pub use brokers::{Brokers, Flush, FlushMode, Replication, ReplicationMode};
 pub use change::{
     Approval, IdleGroups, PrimaryUpdate, RetainedMessages, Rollout, RolloutWindow, ScaleIn, ScaleInPolicy,
     ScaleOut, TopicInheritance,
@@ -71,18 +71,18 @@ pub use proxy::{Proxy, Remoting, RemotingService};
 pub use quotas::{ClusterQuotas, NamespaceLimits, Quota, QuotaValues, Quotas};
 pub use relay::Relay;
 pub use security::{
-    Acl, AclPolicy, AclVersion, CertificateRequest, ClientAuth, Enforcement, InternalNames, InternalTls,
-    IssuerRef, IssuerType, KeyType, SecretRef, Subject, Tls, TlsIssuer,
+    Acl, AclPolicy, CertificateRequest, ClientAuth, Enforcement, InternalNames, InternalTls, IssuerRef,
+    IssuerType, KeyType, SecretRef, Subject, Tls, TlsIssuer,
 };
 pub use stateless::{Stateless, StatelessSpec};
 pub use status::ClusterStatus;
-pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenFull, WhenScaled};
+pub use storage::{AccessMode, LostVolume, Storage, StorageType, WhenFull, WhenScaled};
 
 /// The desired state of the cluster.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "gantry.rs",
-    version = "v1alpha1",
+    version = "v1",
     kind = "RocketMQCluster",
     plural = "rocketmqclusters",
     shortname = "rktmq",
@@ -130,7 +130,7 @@ pub struct ClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub cluster_name: Option<String>,
-    /// The version of Gantry to run, such as `0.3.0`. Default: the operator's version when the cluster is created, which
+    /// The version of Gantry to run, such as `1.0.0`. Default: the operator's version when the cluster is created, which
     /// the cluster keeps until you set another. Restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]

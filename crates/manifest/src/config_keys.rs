@@ -15,6 +15,7 @@ use crate::problem::{Problem, Problems, Reason, child};
 use crate::suggest::nearest;
 use crate::units::ByteSize;
 use crate::validate::kubernetes::is_cidr;
+use crate::versions::is_before_1;
 
 pub use settings::broker::KEYS as BROKER_KEYS;
 pub use settings::gateway::KEYS as GATEWAY_KEYS;
@@ -47,6 +48,8 @@ pub(crate) fn identity_keys() -> impl Iterator<Item = &'static str> {
 
 /// Without `mappedFileSizeCommitLog`, a broker chooses this size on a small volume, and a larger one only where it fits.
 const SMALLEST_CHOSEN_SEGMENT: u64 = 16 << 20;
+/// A broker before 1.0 has this size on any volume.
+const SEGMENT_BEFORE_1: u64 = 1 << 30;
 
 /// Constraints between two broker keys, each given with its default: `key` must be at least `other` plus `margin`, or the
 /// broker does not start.
@@ -65,10 +68,11 @@ const CONSTRAINTS: [KeyConstraint; 2] = [
     },
 ];
 
-/// Returns the smallest commit log segment size that a broker `config` map can result in.
-pub(crate) fn segment_size(config: &BTreeMap<String, String>) -> ByteSize {
-    let (name, default_value) = CONSTRAINTS[0].key;
-    ByteSize(config.get(name).and_then(|text| parse_bytes(text)).unwrap_or(default_value))
+/// Returns the smallest commit log segment size that a broker of this version can have with a `config` map.
+pub(crate) fn segment_size(config: &BTreeMap<String, String>, version: &str) -> ByteSize {
+    let configured = config.get(mappedFileSizeCommitLog.name).and_then(|text| parse_bytes(text));
+    let default = if is_before_1(version) { SEGMENT_BEFORE_1 } else { SMALLEST_CHOSEN_SEGMENT };
+    ByteSize(configured.unwrap_or(default))
 }
 
 struct KeyConstraint {

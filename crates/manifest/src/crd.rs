@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 
+use crate::api_versions::with_former_name;
 use crate::cluster::RocketMQCluster;
 use crate::crd::cel::rules;
 use crate::defaults::{fill, filled};
@@ -28,7 +29,7 @@ const HEAD: &str =
 /// What this crate validates and completes manifests with.
 static INTERNAL: LazyLock<Value> = LazyLock::new(|| generate(|_| ()));
 /// What the API server gets.
-static SERVED: LazyLock<Value> = LazyLock::new(|| generate(served::adapt));
+static SERVED: LazyLock<Value> = LazyLock::new(|| with_former_name(generate(served::adapt)));
 
 fn generate(adapt_spec: fn(&mut Value)) -> Value {
     let mut definition = json!(RocketMQCluster::crd());
@@ -164,7 +165,8 @@ pub(crate) fn adjust_nullable(schema: &mut Value) {
     }
 }
 
-fn each_child(node: &mut Map<String, Value>, visit: &mut dyn FnMut(&mut Value)) {
+/// Visits the schemas of an object's fields, and of the entries of a list or map.
+pub(crate) fn each_child(node: &mut Map<String, Value>, visit: &mut dyn FnMut(&mut Value)) {
     if let Some(Value::Object(properties)) = node.get_mut("properties") {
         properties.values_mut().for_each(&mut *visit);
     }

@@ -29,9 +29,9 @@ pub use definition::{definition, definitions_yaml};
 pub use file::load;
 pub use policy::{check_action, check_resource, check_source};
 pub use spec::{
-    Action, CleanupPolicy, ClusterRef, CommonSpec, ConsumeMode, Effect, Generate, GroupSpec, Management,
-    MessageType, Password, Permission, Placement, PlacementType, Policy, PolicyType, ReclaimPolicy, Retry,
-    RetryPolicy, SecretKeyRef, TopicSpec, UserSpec, UserState, UserType,
+    Action, ClusterRef, CommonSpec, ConsumeMode, Effect, Generate, GroupSpec, Management, MessageType,
+    Password, Permission, Placement, PlacementType, Policy, PolicyType, ReclaimPolicy, Retry, RetryPolicy,
+    SecretKeyRef, TopicSpec, UserSpec, UserState, UserType,
 };
 pub use status::{Queues, Status};
 

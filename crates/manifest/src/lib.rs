@@ -1,4 +1,4 @@
-//! The `RocketMQCluster` custom resource (`gantry.rs/v1alpha1`): its types, defaults and validation.
+//! The `RocketMQCluster` custom resource (`gantry.rs/v1`): its types, defaults and validation.
 //!
 //! This crate does no I/O and reads no clock. `gantry up`, `gantry plan` and the operator share it. A *member* is one
 //! server process of a cluster, which on Kubernetes is one pod.
@@ -8,6 +8,7 @@
 //! | [`cluster`] | the types of a manifest; their doc comments become the field reference |
 //! | [`documents`] | the custom resources for topics, consumer groups and users |
 //! | [`crd`] | the CustomResourceDefinition, generated from the types, and its CEL rules |
+//! | `api_versions` | the two names under which the API server serves each schema |
 //! | `parse` | YAML parsing; [`load`] is the entry point |
 //! | `normalize` | conversion of quantities and settings to their canonical form |
 //! | `null_keys` | detection of typos that YAML reads as a key without a value |
@@ -15,7 +16,7 @@
 //! | `defaults` | schema defaults, applied as the API server does |
 //! | `validate` | schema checks, cross-field rules and update rules; returns [`Validated`] |
 //! | [`config_keys`] | validation of the `config` maps against the tables in `settings` |
-//! | `support` | fields that are not implemented yet, or that apply only on Kubernetes |
+//! | `support`, `removed` | fields that are reserved or apply only on Kubernetes; fields that only earlier releases had |
 //! | `problem`, `suggest` | validation errors, and suggestions for misspelt names |
 //! | `resolve` | defaults that depend on other fields: the [`Effective`] manifest |
 //! | `members` | server roles, and the broker and controller settings that follow from a manifest |
@@ -24,6 +25,7 @@
 //! | [`versions`], [`schedule`], [`units`] | versions and upgrade paths; cron expressions; durations and quantities |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod api_versions;
 pub mod change_class;
 mod changes;
 pub mod cluster;
@@ -37,6 +39,7 @@ mod null_keys;
 mod parse;
 mod problem;
 pub mod reference;
+mod removed;
 mod resolve;
 pub mod schedule;
 mod spaces;
@@ -46,6 +49,7 @@ pub mod units;
 mod validate;
 pub mod versions;
 
+pub use api_versions::{API_VERSION, FORMER_API_VERSION};
 pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
 pub use members::{
@@ -53,7 +57,7 @@ pub use members::{
 };
 pub use null_keys::{LAST_APPLIED, has_null};
 pub use parse::{
-    API_VERSION, Bundle, KIND, dropped_keys, load, load_all, read, read_common_metadata, read_for_deletion,
+    Bundle, KIND, dropped_keys, load, load_all, read, read_common_metadata, read_for_deletion,
     read_tenant_limits, to_yaml,
 };
 pub use problem::{Problem, Problems, Reason};

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::api_versions::{API_VERSION, is_served};
 use crate::cluster::{CommonMetadata, NamespaceLimits, QuotaValues, RocketMQCluster};
 use crate::crd;
 use crate::documents::{self, Documents};
@@ -11,9 +12,6 @@ use crate::problem::{Problem, Problems};
 use crate::spaces;
 use crate::validate::schema;
 use crate::validate::{Validated, validate};
-
-/// The API version of the manifests understood here.
-pub const API_VERSION: &str = "gantry.rs/v1alpha1";
 
 /// The kind of the manifests understood here.
 pub const KIND: &str = "RocketMQCluster";
@@ -172,10 +170,12 @@ fn check_kind(document: &Value) -> Result<(), Problems> {
     };
     // Further checks make no sense for another kind. Missing fields are reported by the schema check.
     let mut problems = Problems::default();
-    for (field, expected) in [("apiVersion", API_VERSION), ("kind", KIND)] {
-        if let Some(value) = object.get(field).filter(|value| !value.is_null() && *value != expected) {
-            problems.reject(field, value, format!("must be {expected}"));
-        }
+    let given = |field: &str| object.get(field).filter(|value| !value.is_null());
+    if let Some(version) = given("apiVersion").filter(|version| !is_served(version)) {
+        problems.reject("apiVersion", version, format!("must be {API_VERSION}"));
+    }
+    if let Some(kind) = given("kind").filter(|kind| *kind != KIND) {
+        problems.reject("kind", kind, format!("must be {KIND}"));
     }
     if problems.0.is_empty() { Ok(()) } else { Err(problems) }
 }

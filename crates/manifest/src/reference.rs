@@ -11,12 +11,11 @@ use crate::crd;
 use crate::crd::served::is_tuning;
 use crate::documents::Kind;
 use crate::documents::definition::{schema, spec_schema};
-use crate::support;
 
 const HEAD: &str = "<!-- Generated from crates/manifest/src/cluster by `make generate`; a test fails when it is stale. -->
 # The manifest
 
-A `RocketMQCluster` (`gantry.rs/v1alpha1`, short `rktmq`) describes the desired state of a cluster. Only
+A `RocketMQCluster` (`gantry.rs/v1`, short `rktmq`) describes the desired state of a cluster. Only
 `spec.brokers.storage` is required. `kubectl explain rktmq.spec` shows the same descriptions, and `gantry plan FILE` shows what a change
 would do. Examples are in [deploy](../../deploy). To change a running cluster, see [changing settings](../operate/settings.md).
 
@@ -39,8 +38,7 @@ the operator applies, so a later release can [improve it](stability.md#defaults)
 | fixed | it cannot change; the API server rejects the update |
 | operator | it only affects the operator's behavior |
 
-Fields marked *deprecated* were never implemented, and are rejected when they differ from their default. The fields of such objects are only listed by
-name, at the end. [Stability](stability.md) says what can change between releases.
+[Stability](stability.md) says what can change between releases.
 ";
 
 /// Objects that several roles share. They are documented once, under `SHARED_AT`.
@@ -52,7 +50,6 @@ pub fn reference() -> String {
     let mut page = HEAD.to_owned();
     object("spec", crd::spec_schema(), &mut page);
     config_maps(&mut page);
-    reserved(&mut page);
     status(&crd::schema()["properties"]["status"], &mut page);
     page
 }
@@ -119,24 +116,6 @@ fn flat_kind(field: &Value) -> String {
     }
 }
 
-/// Lists the fields of unsupported objects, because they are in the CRD and `kubectl explain` shows them.
-fn reserved(page: &mut String) {
-    page.push_str("\n## Reserved fields\n\nThese fields are part of the CRD, but are deprecated.\n\n| Field | In |\n|---|---|\n");
-    reserved_below("spec", crd::spec_schema(), page);
-}
-
-fn reserved_below(path: &str, schema: &Value, page: &mut String) {
-    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
-        if support::unsupported_reason(path).is_some() {
-            let _ = writeln!(page, "| `{name}` | `{path}` |");
-        }
-        if !SHARED.contains(&name.as_str()) {
-            reserved_below(&format!("{path}.{name}"), field, page);
-            reserved_below(&format!("{path}.{name}[]"), &field["items"], page);
-        }
-    }
-}
-
 /// Writes the section of an object, followed by the sections of its nested objects.
 fn object(path: &str, schema: &Value, page: &mut String) {
     let text = meaning(schema);
@@ -154,11 +133,6 @@ fn object(path: &str, schema: &Value, page: &mut String) {
             continue;
         }
         let kind = if entries.is_some() { "list" } else { "object" };
-        if support::is_unsupported(&here) {
-            let _ =
-                writeln!(page, "| `{name}` | {kind} | | | {}{} |", meaning(field), unsupported_note(&here));
-            continue;
-        }
         let below = if entries.is_some() { format!("{here}[]") } else { here.clone() };
         let documented_at =
             if SHARED.contains(&name.as_str()) { format!("{SHARED_AT}.{name}") } else { below.clone() };
@@ -166,10 +140,9 @@ fn object(path: &str, schema: &Value, page: &mut String) {
         let text = meaning(field);
         let _ = writeln!(
             page,
-            "| `{name}` | [{kind}](#{}) | {} | {class} | {text}{} |",
+            "| `{name}` | [{kind}](#{}) | {} | {class} | {text} |",
             anchor(&documented_at),
-            described_default(field),
-            unsupported_note(&here)
+            described_default(field)
         );
         if documented_at == below {
             inside.push((below, entries.unwrap_or(field)));
@@ -188,13 +161,7 @@ fn row(path: &str, name: &str, field: &Value, required: bool, page: &mut String)
         _ => described_default(field),
     };
     let class = class_label(change_class_of(path));
-    let _ = writeln!(
-        page,
-        "| `{name}` | {} | {default} | {class} | {}{} |",
-        kind(field),
-        meaning(field),
-        unsupported_note(path)
-    );
+    let _ = writeln!(page, "| `{name}` | {} | {default} | {class} | {} |", kind(field), meaning(field));
 }
 
 fn is_required(parent: &Value, name: &str) -> bool {
@@ -249,12 +216,6 @@ fn described_default(schema: &Value) -> String {
     sentences.find_map(|sentence| sentence.strip_prefix("Default: ")).unwrap_or_default().replace('|', "\\|")
 }
 
-/// Returns the note on deprecation. Only the outermost unsupported field gets it.
-fn unsupported_note(path: &str) -> String {
-    let why = support::unsupported_reason(path).filter(|_| support::is_unsupported(path));
-    why.map(|why| format!(" *Deprecated: {why}.*")).unwrap_or_default()
-}
-
 fn config_maps(page: &mut String) {
     page.push_str(
         "\n## Config maps\n\n`config` holds further settings of the [brokers](settings.md#broker), the \
@@ -303,9 +264,7 @@ mod tests {
         for link in page.split("(#").skip(1).filter_map(|rest| rest.split(')').next()) {
             assert!(headings.contains(&anchor(link)), "{link}");
         }
-        let is_left_out =
-            |path: &str| support::unsupported_reason(path).is_some() && !support::is_unsupported(path);
-        for field in crate::change_class::fields().iter().filter(|field| !is_left_out(&field.path)) {
+        for field in crate::change_class::fields() {
             let (parent, name) = field.path.rsplit_once('.').unwrap();
             let shared = SHARED
                 .iter()

@@ -1,28 +1,14 @@
-//! Lists the fields of unimplemented features, which are rejected, and the Kubernetes-only fields, which are reported
+//! Lists the field names that the schema lacks but users may write, and the Kubernetes-only fields, which are reported
 //! when a cluster runs elsewhere.
 //!
-//! Only values that differ from their default count, because the API server fills in defaults by itself. When you
-//! implement a feature, remove its line from [`UNSUPPORTED`].
+//! Only values that differ from their default count, because the API server fills in defaults by itself.
 
 use serde_json::{Map, Value};
 
 use crate::crd;
 use crate::defaults::filled;
-use crate::problem::{Problem, Problems, child, is_within};
+use crate::problem::{Problem, Problems, child};
 use crate::validate::{Validated, validate};
-
-/// The fields of unimplemented features, which are deprecated, each with the reason. `[]` means every entry of a list.
-pub(crate) const UNSUPPORTED: &[(&str, &str)] = &[
-    ("spec.brokers.fenced", "replicas cannot be fenced"),
-    ("spec.brokers.rollout.preferredMaster", "the master role never moves back automatically"),
-    (
-        "spec.brokers.scaleIn.migrateRemaining",
-        "a group is removed only when its consumers have read everything",
-    ),
-    ("spec.brokers.storage.commitLog", "a broker keeps everything in one directory"),
-    ("spec.controllers.config", "all settings of controllers are fields"),
-    ("spec.logging.targets", "one level applies to the whole server"),
-];
 
 /// Field names that are reserved for future features, each with the reason why it is rejected.
 pub(crate) const RESERVED: &[(&str, &str)] = &[
@@ -87,25 +73,6 @@ const KUBERNETES_ONLY: &[&str] = &[
     "spec.stopped",
     "spec.userIds",
 ];
-
-/// Returns whether `path` itself is listed as unsupported.
-pub(crate) fn is_unsupported(path: &str) -> bool {
-    UNSUPPORTED.iter().any(|(unsupported, _)| *unsupported == path)
-}
-
-/// Returns the reason if the field, or an object that contains it, is unsupported.
-pub(crate) fn unsupported_reason(path: &str) -> Option<&'static str> {
-    UNSUPPORTED.iter().find(|(field_path, _)| is_within(path, field_path)).map(|(_, why)| *why)
-}
-
-/// Rejects each unsupported field that is set.
-pub(crate) fn reject_unsupported(spec: &Value, problems: &mut Problems) {
-    for (field_path, why) in UNSUPPORTED {
-        for (path, value) in differences(field_path, spec) {
-            problems.reject(&path, value, format!("not supported yet: {why}; remove it"));
-        }
-    }
-}
 
 /// Returns the paths of the Kubernetes-only fields that are set.
 pub(crate) fn only_on_kubernetes(spec: &Value) -> Vec<String> {
@@ -218,9 +185,7 @@ mod tests {
 
     #[test]
     fn listed_paths_match_the_schema() {
-        for field_path in
-            UNSUPPORTED.iter().map(|(field_path, _)| *field_path).chain(KUBERNETES_ONLY.iter().copied())
-        {
+        for field_path in KUBERNETES_ONLY {
             let pointer =
                 field_path.replace("[]", ".items").replace("spec.", "").replace('.', "/properties/");
             let pointer =
@@ -241,7 +206,7 @@ mod tests {
     #[test]
     fn kubernetes_only_fields_are_reset_outside_kubernetes() {
         let text = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: dev, annotations: { a: b } }
 spec:

@@ -27,7 +27,7 @@ use crate::config_keys::{
 };
 use crate::members::CLEAN_FORCIBLY;
 use crate::problem::{Problem, Problems};
-use crate::support::{only_on_kubernetes, reject_unsupported};
+use crate::support::only_on_kubernetes;
 use crate::units::{ByteSize, parse_duration, parse_quantity};
 use crate::versions::{CURRENT, is_version};
 
@@ -115,6 +115,14 @@ impl Validated {
         &self.kubernetes_problems
     }
 
+    /// Returns what is invalid for servers of this version. Validation cannot know the version of a running cluster whose
+    /// manifest names none.
+    pub fn problems_with_version(&self, version: &str) -> Vec<Problem> {
+        let mut problems = Problems::default();
+        check_empty_dir_size(&self.cluster.spec.brokers, version, &mut problems);
+        problems.0
+    }
+
     /// Returns warnings for settings that have no effect because of another setting.
     pub fn without_effect(&self) -> Vec<Problem> {
         unused::check(&self.cluster.spec)
@@ -144,7 +152,6 @@ impl Validated {
 pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     let spec = serde_json::to_value(&cluster.spec).unwrap_or_default();
     let mut problems = schema::check_spec(spec.clone());
-    reject_unsupported(&spec, &mut problems);
     controller::check(&cluster.spec, &mut problems);
     listeners::check(&cluster.spec, &mut problems);
     kubernetes::check(&cluster.spec, &mut problems);
@@ -207,7 +214,7 @@ fn check_spec(spec: &ClusterSpec, problems: &mut Problems) {
         );
     }
     if let Some(version) = spec.version.as_ref().filter(|version| !is_version(version)) {
-        problems.reject("spec.version", version, "must be a semantic version, such as 0.3.0");
+        problems.reject("spec.version", version, "must be a semantic version, such as 1.0.0");
     }
     problems
         .0
@@ -277,7 +284,7 @@ fn check_brokers(cluster: &RocketMQCluster, problems: &mut Problems) {
     );
     check_catch_up(&brokers.replication, problems);
     check_storage(&brokers.storage, problems);
-    check_empty_dir_size(brokers, problems);
+    check_empty_dir_size(brokers, cluster.spec.version.as_deref().unwrap_or(CURRENT), problems);
 }
 
 fn check_group_indexes(brokers: &Brokers, problems: &mut Problems) {
@@ -379,10 +386,10 @@ fn check_storage(storage: &Storage, problems: &mut Problems) {
 
 /// Checks that an `EmptyDir` is large enough. Kubernetes evicts a pod that exceeds the size limit, which loses all its
 /// messages. Only a complete segment can be deleted.
-fn check_empty_dir_size(brokers: &Brokers, problems: &mut Problems) {
+fn check_empty_dir_size(brokers: &Brokers, version: &str, problems: &mut Problems) {
     let size = brokers.storage.size.as_deref().and_then(parse_quantity);
     let Some(size) = size.filter(|_| brokers.storage.kind == StorageType::EmptyDir) else { return };
-    let file = segment_size(&brokers.config);
+    let file = segment_size(&brokers.config, version);
     let min_size = ByteSize(file.0.saturating_mul(MIN_EMPTY_DIR_SEGMENTS));
     if size > ByteSize(0) && size < min_size {
         let text = format!(

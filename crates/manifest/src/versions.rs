@@ -41,6 +41,12 @@ pub fn is_too_old(version: &str) -> bool {
     numbers(version).is_some() && is_later(OLDEST_SUPPORTED, version)
 }
 
+/// Returns whether a version is a 0.x, whose pods and defaults must stay as that release made them. An unparsable one is
+/// not.
+pub fn is_before_1(version: &str) -> bool {
+    numbers(version).is_some_and(|[major, ..]| major == 0)
+}
+
 /// Returns the message for a cluster that runs a version which [is too old](is_too_old).
 pub fn runs_too_old(version: &str) -> String {
     format!(

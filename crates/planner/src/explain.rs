@@ -722,7 +722,7 @@ Available=False GroupWithoutMaster
 
     #[test]
     fn a_manifest_is_explained_without_a_cluster() {
-        let head = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n";
+        let head = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq }\n";
         let good = manifest::load(&format!(
             "{head}spec: {{ version: 0.3.0, brokers: {{ storage: {{ size: 1Gi }} }} }}"
         ));

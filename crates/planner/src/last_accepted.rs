@@ -24,6 +24,7 @@ pub fn reference(cluster: &str) -> ObjectRef {
 /// Builds the ConfigMap for an accepted `spec`.
 pub fn object(cluster: &ObservedCluster, spec: &Value) -> Object {
     let reference = reference(&cluster.name);
+    let version = spec["version"].as_str().or(cluster.status.version.as_deref()).unwrap_or_default();
     let mut json = json!({
         "apiVersion": Kind::ConfigMap.api_version(),
         "kind": Kind::ConfigMap.as_str(),
@@ -31,7 +32,7 @@ pub fn object(cluster: &ObservedCluster, spec: &Value) -> Object {
             "name": reference.name,
             "namespace": cluster.namespace,
             "labels": labels(&cluster.name, Part::Cluster, spec["version"].as_str().unwrap_or_default()),
-            "ownerReferences": [owner_reference(&cluster.name, &cluster.uid)],
+            "ownerReferences": [owner_reference(&cluster.name, &cluster.uid, version)],
         },
         "data": { KEY: spec.to_string(), FORMAT_KEY: FORMAT.to_string() },
     });

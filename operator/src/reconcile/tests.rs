@@ -19,7 +19,7 @@ use crate::workers::Capacity;
 mod admission;
 mod lost_nodes;
 
-const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/ns/rocketmqclusters";
+const CLUSTERS: &str = "/apis/gantry.rs/v1/namespaces/ns/rocketmqclusters";
 
 /// An operator that holds the leader lease, and its API server.
 struct Fixture {

@@ -66,7 +66,7 @@ async function up({ groups = 1, replicasPerGroup = 1, ...spec }, ...args) {
   const config = { mappedFileSizeCommitLog: '64MiB' };
   const brokers = { groups, replicasPerGroup, replication: { mode: 'Async' }, storage: { size: '10Gi' }, config };
   const manifest = {
-    apiVersion: 'gantry.rs/v1alpha1',
+    apiVersion: 'gantry.rs/v1',
     kind: 'RocketMQCluster',
     metadata: { name: 'shop' },
     spec: { version: '0.3.0', nameServers: { replicas: 1 }, brokers, ...spec },

@@ -1,5 +1,5 @@
 # Three masters and two proxies, for the checks through load balancers. balancers.rs appends the proxies' settings.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: grpc

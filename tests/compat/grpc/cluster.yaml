@@ -1,5 +1,5 @@
 # What the checks and the measurements run against.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: grpc

@@ -1,5 +1,5 @@
 # One group whose master is killed.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: grpc

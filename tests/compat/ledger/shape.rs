@@ -130,7 +130,7 @@ impl Shape {
         }
 
         let manifest = json!({
-            "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "ledger" }, "spec": spec,
+            "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "ledger" }, "spec": spec,
         });
         format!("{manifest:#}\n")
     }

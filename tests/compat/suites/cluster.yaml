@@ -1,5 +1,5 @@
 # What ./run starts: the settings of ../reference/cluster, as far as the suites depend on them.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: suites

@@ -25,7 +25,7 @@ pub fn brokers() -> Vec<String> {
 
 /// Applies the manifest.
 pub fn create<'a>(kube: &'a Kube, namespace: &str, row: &Row) -> Cluster<'a> {
-    let header = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster";
+    let header = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster";
     Cluster::apply(kube, namespace, &format!("{header}\nmetadata:\n  name: {NAME}\nspec: {}\n", spec(row)))
 }
 

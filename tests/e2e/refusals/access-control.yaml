@@ -1,5 +1,5 @@
-# operator InvalidSpec: spec.acl.version: convert the file with gantry access import
-apiVersion: gantry.rs/v1alpha1
+# api-server: spec.acl.version: unknown field
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: access-control }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.nameServers.scheduling.affinity.nodeAffinity: must be of type
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: affinity-of-another-type }
 spec:

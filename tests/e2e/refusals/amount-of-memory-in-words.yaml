@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.resources.limits.memory: must be an amount
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: amount-of-memory-in-words }
 spec:

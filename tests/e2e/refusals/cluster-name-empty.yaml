@@ -1,5 +1,5 @@
 # api-server: spec.clusterName: at least 1 chars
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: cluster-name-empty }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.podTemplate.spec.containers[0].name: did you mean broker
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: container-misspelt }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.podTemplate.spec.containers[0].name: needs an image
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: container-without-an-image }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.controllers: only with brokers.replication.mode Controller; remove it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: controllers-in-mode-async }
 spec:

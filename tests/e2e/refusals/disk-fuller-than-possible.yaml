@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.diskFullPercent: should be less than or equal to 94
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: disk-fuller-than-possible }
 spec:

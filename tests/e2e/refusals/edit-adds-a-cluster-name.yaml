@@ -1,5 +1,5 @@
 # api-server: spec.clusterName: cannot change: clients and stored data know the cluster by it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-cluster-name }
 spec:
@@ -7,7 +7,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-cluster-name }
 spec:

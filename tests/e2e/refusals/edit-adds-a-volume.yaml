@@ -1,5 +1,5 @@
-# api-server: spec.brokers.storage.commitLog: cannot be added or removed: stored messages would be left on the old volume
-apiVersion: gantry.rs/v1alpha1
+# api-server: spec.brokers.storage.commitLog: unknown field
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-volume }
 spec:
@@ -7,7 +7,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-volume }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].loadBalancer.class: give the listener another name
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-a-load-balancers-class }
 spec:
@@ -10,7 +10,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-a-load-balancers-class }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.accessMode: cannot change: volumes keep their access mode
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-access-mode }
 spec:
@@ -7,7 +7,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-access-mode }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.storage.storageClassName: cannot change: volumes keep their class
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-storage-class }
 spec:
@@ -9,7 +9,7 @@ spec:
     replicasPerGroup: 1
     storage: { size: 10Gi, storageClassName: local }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-storage-class }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.type: cannot change: stored messages would be left on the old volume
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-storage-type }
 spec:
@@ -7,7 +7,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-storage-type }
 spec:

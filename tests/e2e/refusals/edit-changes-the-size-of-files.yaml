@@ -1,5 +1,5 @@
 # api-server: spec.brokers.config.mappedFileSizeCommitLog: cannot change: the files of stored messages have that size
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-the-size-of-files }
 spec:
@@ -8,7 +8,7 @@ spec:
     config: { mappedFileSizeCommitLog: 256MiB }
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-the-size-of-files }
 spec:

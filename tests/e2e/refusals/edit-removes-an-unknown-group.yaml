@@ -1,5 +1,5 @@
 # operator UnknownGroupIndex: spec.brokers.remove: there is no broker group 7; remove it from the list
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-removes-an-unknown-group }
 spec:
@@ -8,7 +8,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-removes-an-unknown-group }
 spec:

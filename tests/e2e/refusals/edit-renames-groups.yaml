@@ -1,5 +1,5 @@
 # api-server: spec.brokers.groupNameTemplate: cannot change: clients and stored data know groups by it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-renames-groups }
 spec:
@@ -7,7 +7,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-renames-groups }
 spec:

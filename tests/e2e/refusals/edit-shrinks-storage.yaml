@@ -1,5 +1,5 @@
 # operator ShrinkRefused: spec.brokers.storage.size: cannot shrink: volumes only grow
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-shrinks-storage }
 spec:
@@ -9,7 +9,7 @@ spec:
     replicasPerGroup: 1
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-shrinks-storage }
 spec:

@@ -1,5 +1,5 @@
-# operator InvalidSpec: spec.brokers.replication.allAckInSyncStateSet: not supported yet
-apiVersion: gantry.rs/v1alpha1
+# api-server: spec.brokers.replication.allAckInSyncStateSet: unknown field
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-to-fewer-acks-than-all }
 spec:
@@ -8,7 +8,7 @@ spec:
     groups: 0
     storage: { size: 10Gi }
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-to-fewer-acks-than-all }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.controllers.failover.electionTimeout: must be more than 500ms longer than leaseDuration
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: election-within-the-lease }
 spec:

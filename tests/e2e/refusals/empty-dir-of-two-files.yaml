@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.storage.size: must be at least 64Mi
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: empty-dir-of-two-files }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.tls.issuer.secretName: required with type Secret
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: encryption }
 spec:

@@ -1,5 +1,5 @@
-# operator InvalidSpec: spec.brokers.fenced: not supported yet: replicas cannot be fenced; remove it
-apiVersion: gantry.rs/v1alpha1
+# api-server: spec.brokers.fenced: unknown field
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: fenced-member }
 spec:

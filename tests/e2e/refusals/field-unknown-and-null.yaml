@@ -1,6 +1,6 @@
 # operator InvalidSpec: spec.brokers.replication.Sync: unknown field
 # 1.30 api-server: spec.brokers.replication.Sync: unknown field
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: field-unknown-and-null }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.group: unknown field
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: field-unknown }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.flush.interval: must be between 1ms and 60s
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: flush-interval-of-nothing }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.flush.mode: supported values: "Async", "Sync"
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: flush-mode-unknown }
 spec:

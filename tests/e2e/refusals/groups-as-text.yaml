@@ -1,5 +1,5 @@
 # api-server: spec.brokers.groups: must be of type integer
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: groups-as-text }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.groups: should be greater than or equal to 0
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: groups-negative }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.listeners[1].advertised.hostTemplate: {pod}
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: host-template-with-an-unknown-word }
 spec:

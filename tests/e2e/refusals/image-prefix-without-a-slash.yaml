@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.image.prefix: with a slash at the end
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: image-prefix-without-a-slash }
 spec:

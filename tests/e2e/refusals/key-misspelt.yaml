@@ -1,5 +1,5 @@
 # operator UnknownConfigKey: spec.brokers.config.maxMesageSize: unknown key, did you mean maxMessageSize?
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-misspelt }
 spec:

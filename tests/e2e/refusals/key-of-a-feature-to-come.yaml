@@ -1,5 +1,5 @@
 # operator ForbiddenConfigKey: spec.brokers.config.litePullMessageEnable: not supported yet: lite pull has no switch; remove it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-of-a-feature-to-come }
 spec:

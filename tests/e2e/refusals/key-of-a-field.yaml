@@ -1,5 +1,5 @@
 # operator ForbiddenConfigKey: spec.brokers.config.fileReservedTime: cannot be set here; set spec.brokers.storage.fileReservedTime instead
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-of-a-field }
 spec:

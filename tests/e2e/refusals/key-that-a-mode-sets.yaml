@@ -1,5 +1,5 @@
 # api-server: spec.brokers.config: Instead of flushDiskType set brokers.flush.mode
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-that-a-mode-sets }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.config: cannot be set; remove them
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-that-says-who-a-broker-is }
 spec:

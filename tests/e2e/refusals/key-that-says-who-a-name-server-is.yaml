@@ -1,5 +1,5 @@
 # operator ForbiddenConfigKey: spec.nameServers.config.listenPort: remove it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: key-that-says-who-a-name-server-is }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners: one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-internal-missing }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].name: should match
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-name-with-capitals }
 spec:

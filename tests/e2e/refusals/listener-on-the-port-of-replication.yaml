@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].port: is taken by replication, health or administration; choose another
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-on-the-port-of-replication }
 spec:

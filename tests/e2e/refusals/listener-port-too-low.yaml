@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].port: should be greater than or equal to 1024
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-port-too-low }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].advertised: a listener of type Template needs advertised.hostTemplate
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-template-without-a-host }
 spec:

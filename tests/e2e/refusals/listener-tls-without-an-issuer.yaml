@@ -1,5 +1,5 @@
 # api-server: spec.listeners: needs spec.tls, which configures the certificate issuer
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-tls-without-an-issuer }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners[1].type: supported values: "PodIP", "PodService", "NodePort", "LoadBalancer", "HostNetwork", "Template"
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listener-type-unknown }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.listeners: ports of listeners must differ, and not by 2
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listeners-two-apart }
 spec:

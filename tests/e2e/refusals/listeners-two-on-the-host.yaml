@@ -1,5 +1,5 @@
 # api-server: spec.listeners: only one listener may have type HostNetwork
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: listeners-two-on-the-host }
 spec:

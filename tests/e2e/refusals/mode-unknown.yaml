@@ -1,5 +1,5 @@
 # api-server: spec.brokers.replication.mode: supported values: "Async", "Sync", "Controller"
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: mode-unknown }
 spec:

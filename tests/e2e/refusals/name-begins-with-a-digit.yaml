@@ -1,5 +1,5 @@
 # api-server: metadata.name: must start with a lower-case letter
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: 1st }
 spec:

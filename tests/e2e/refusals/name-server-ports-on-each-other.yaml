@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.listeners[1].nameServerPort: is the name servers' port of listener internal already; choose another
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: name-server-ports-on-each-other }
 spec:

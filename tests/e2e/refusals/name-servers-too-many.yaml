@@ -1,5 +1,5 @@
 # api-server: spec.nameServers.replicas: should be less than or equal to 9
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: name-servers-too-many }
 spec:

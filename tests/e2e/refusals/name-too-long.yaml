@@ -1,5 +1,5 @@
 # api-server: metadata.name: have at most 36 characters
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: a-name-of-more-than-thirty-six-letters }
 spec:

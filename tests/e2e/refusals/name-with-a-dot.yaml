@@ -1,5 +1,5 @@
 # api-server: metadata.name: continue with lower-case letters, digits and dashes
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: a.b }
 spec:

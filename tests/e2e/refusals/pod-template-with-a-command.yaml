@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.podTemplate.spec.containers[0].command: belongs to the operator; remove it
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: pod-template-with-a-command }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.listeners[1].advertised.portTemplate: must produce a port from 1 to 65535
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: port-template-beyond-all-ports }
 spec:

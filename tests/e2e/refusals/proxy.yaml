@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.proxy.resources.requests.cpu: required with autoscaling, whose target is a percentage of it; for example 500m
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: proxy }
 spec:

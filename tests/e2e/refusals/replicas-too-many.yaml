@@ -1,5 +1,5 @@
 # api-server: spec.brokers.replicasPerGroup: should be less than or equal to 5
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: replicas-too-many }
 spec:

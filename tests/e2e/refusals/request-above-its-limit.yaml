@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.resources.requests.cpu: must be at most the limit, which is 1
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: request-above-its-limit }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.replication.requiredAcks: only with replication.mode Sync, and at most replicasPerGroup
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: required-acks-in-mode-async }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.replication.requiredAcks: should be greater than or equal to 2
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: required-acks-of-one }
 spec:

@@ -1,5 +1,5 @@
-# operator InvalidSpec: spec.brokers.storage.commitLog.size: not supported yet: a broker keeps everything in one directory; remove it
-apiVersion: gantry.rs/v1alpha1
+# api-server: spec.brokers.storage.commitLog: unknown field
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: second-volume }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.size: should match
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: size-in-other-units }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.size: required with storage.type PersistentVolumeClaim, for example 10Gi
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: size-missing }
 spec:

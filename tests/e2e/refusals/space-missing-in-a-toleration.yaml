@@ -1,5 +1,5 @@
 # api-server: "effect:": unknown field that begins with
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: space-missing-in-a-toleration }
 spec:

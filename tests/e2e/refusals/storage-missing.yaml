@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage: Required value
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: storage-missing }
 spec:

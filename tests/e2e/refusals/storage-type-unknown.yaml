@@ -1,5 +1,5 @@
 # api-server: spec.brokers.storage.type: supported values: "PersistentVolumeClaim", "EmptyDir"
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: storage-type-unknown }
 spec:

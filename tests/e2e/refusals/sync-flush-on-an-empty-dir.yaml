@@ -1,5 +1,5 @@
 # api-server: spec.brokers.flush.mode: Sync needs storage.type PersistentVolumeClaim
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: sync-flush-on-an-empty-dir }
 spec:

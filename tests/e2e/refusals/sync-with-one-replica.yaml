@@ -1,5 +1,5 @@
 # api-server: spec.brokers.replication.mode: set replicasPerGroup to 2 or more, or the mode to Async
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: sync-with-one-replica }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.scheduling.tolerations[0].operator: must be one of Exists, Equal
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: toleration-misspelt }
 spec:

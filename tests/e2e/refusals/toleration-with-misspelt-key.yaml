@@ -1,5 +1,5 @@
 # api-server: spec.brokers.scheduling.tolerations[0].efect: unknown field
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: toleration-with-misspelt-key }
 spec:

@@ -1,5 +1,5 @@
-# operator InvalidSpec: spec.version: must be a semantic version, such as 0.3.0
-apiVersion: gantry.rs/v1alpha1
+# operator InvalidSpec: spec.version: must be a semantic version, such as 1.0.0
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: version-that-is-none }
 spec:

@@ -1,5 +1,5 @@
 # operator InvalidSpec: spec.brokers.rollout.window[0].schedule: must be a cron schedule of five fields in UTC
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: window-in-words }
 spec:

@@ -1,5 +1,5 @@
 # api-server: spec.brokers.scheduling.zones: needs zoneSpread Disabled
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: zones-and-spread }
 spec:

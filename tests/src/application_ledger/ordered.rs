@@ -93,9 +93,7 @@ pub fn spec(mode: &str) -> Value {
 }
 
 pub fn manifest(spec: &Value) -> String {
-    format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata:\n  name: {CLUSTER}\nspec: {spec}\n"
-    )
+    format!("apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata:\n  name: {CLUSTER}\nspec: {spec}\n")
 }
 
 pub fn broker_name(group: u32) -> String {

@@ -404,7 +404,7 @@ impl BlockingMembers {
     /// it does not wait for that reader.
     fn passed_queues(&self, cluster: &Cluster, reader: &str) -> Option<Vec<i32>> {
         let resource = format!(
-            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQTopic, metadata: {{ name: held }}, \
+            "{{ apiVersion: gantry.rs/v1, kind: RocketMQTopic, metadata: {{ name: held }}, \
              spec: {{ clusterRef: {{ name: homes }}, topicName: {TOPIC}, readQueues: 1, writeQueues: 1 }} }}"
         );
         let mut input = PlanInput::of_file(manifest::documents::load(&resource).unwrap());

@@ -18,7 +18,7 @@ const TOPIC: &str = "orders";
 
 fn cluster(groups: u32) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1
+        "apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: {{ name: mq }}
 spec:
@@ -35,7 +35,7 @@ spec:
 fn with_topic(groups: u32, fields: &str) -> String {
     format!(
         "{}---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQTopic
 metadata: {{ name: {TOPIC} }}
 spec: {{ clusterRef: {{ name: mq }}, readQueues: 4, writeQueues: 4, {fields} }}

@@ -7,7 +7,7 @@ use manifest::cluster::status::GroupState::{self, Active, Draining, Joining};
 use super::*;
 
 const CLUSTER: &str = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: dev }
 spec:

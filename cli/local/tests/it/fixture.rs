@@ -104,7 +104,7 @@ fn command(dir: &Path, before: &str) -> PathBuf {
 
 pub fn brokers(fields: &str) -> Validated {
     let text = format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ {fields} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );

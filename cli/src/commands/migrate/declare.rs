@@ -144,7 +144,7 @@ mod tests {
 
     fn text(name_servers: &str) -> String {
         format!(
-            "# nameServers: see below\napiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec:\n\
+            "# nameServers: see below\napiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec:\n\
              {name_servers}  version: 0.3.0 # pinned\n  brokers: {{ storage: {{ size: 1Gi }} }}\n"
         )
     }

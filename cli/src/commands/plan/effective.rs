@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn controller_mode_fills_in_controllers_and_min_in_sync_replicas() {
-        let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
+        let text = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                     spec: { version: 0.3.0, brokers: { replication: { mode: Controller }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();
         let shown = effective(&manifest);
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn effective_manifest_is_equivalent_and_has_defaults() {
-        let text = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
+        let text = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq }\n\
                     spec: { version: 0.3.0, brokers: { replication: { mode: Sync }, storage: { size: 1Gi } } }\n";
         let manifest = manifest::load(text).unwrap();
         let shown = effective(&manifest);

@@ -12,7 +12,7 @@ const SEGMENT_BYTES: u64 = 8 << 20;
 
 fn manifest(archive: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, {archive} \
          brokers: {{ groups: 1, replicasPerGroup: 1, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
          config: {{ mappedFileSizeCommitLog: \"{SEGMENT_BYTES}\" }} }} }}\n",

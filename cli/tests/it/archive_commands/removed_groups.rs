@@ -8,7 +8,7 @@ use super::*;
 
 fn manifest(groups: u32, retained: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, archive: {{ interval: 1s, retention: 365d }}, \
          brokers: {{ groups: {groups}, replicasPerGroup: 1, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
          config: {{ mappedFileSizeCommitLog: 16MiB, writeGraceMillis: \"0\" }}, scaleOut: {{ readOnlyTime: 1s }}, \

@@ -18,7 +18,7 @@ fn example() -> String {
 
 fn topic(name: &str, fields: &str) -> String {
     format!(
-        "---\n{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQTopic, metadata: {{ name: {name} }}, \
+        "---\n{{ apiVersion: gantry.rs/v1, kind: RocketMQTopic, metadata: {{ name: {name} }}, \
          spec: {{ clusterRef: {{ name: shop }}, {fields} }} }}\n"
     )
 }

@@ -91,7 +91,7 @@ fn added_group_gets_the_users_and_they_survive_a_restart() {
 
 pub fn manifest(more: &str, brokers: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, brokers: {{ {brokers}, autoCreateTopics: true, \
          scaleOut: {{ readOnlyTime: 0s }}, \
          storage: {{ size: 1Gi }}, config: {{ mappedFileSizeCommitLog: 64MiB }} }} }}\n",

@@ -16,7 +16,7 @@ pub struct ApiServer {
 }
 
 const NAMESPACE: &str = "messaging";
-pub const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/messaging/rocketmqclusters";
+pub const CLUSTERS: &str = "/apis/gantry.rs/v1/namespaces/messaging/rocketmqclusters";
 pub const PODS: &str = "/api/v1/namespaces/messaging/pods";
 
 impl ApiServer {

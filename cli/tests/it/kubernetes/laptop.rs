@@ -17,7 +17,7 @@ use crate::kubernetes::api_server::{ApiServer, CLUSTERS, PODS};
 /// Starts a local cluster, and a mock API server that presents its members as pods.
 pub fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
     let text = format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")

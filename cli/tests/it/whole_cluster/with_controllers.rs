@@ -282,7 +282,7 @@ fn fixed_mode_data_moves_to_controller_mode_with_its_messages() {
 
 fn manifest(controllers: &str, replicas: u32, mode: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, {controllers} brokers: {{ groups: 1, \
          replicasPerGroup: {replicas}, replication: {{ mode: {mode} }}, storage: {{ size: 1Gi }}, \
          config: {{ mappedFileSizeCommitLog: 64MiB }} }} }}\n",

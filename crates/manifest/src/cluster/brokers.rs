@@ -62,9 +62,6 @@ pub struct Brokers {
     pub scale_in: ScaleIn,
     /// Settings for rolling restarts.
     pub rollout: Rollout,
-    /// Replicas that keep running but receive no traffic. Live.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub fenced: Vec<FencedMember>,
     /// How long a broker may take to stop, a duration. Default: `120s`. Restart.
     #[schemars(schema_with = "schema::duration")]
     pub termination_grace_period: String,
@@ -99,10 +96,6 @@ pub struct Replication {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 5))]
     pub min_in_sync_replicas: Option<i32>,
-    /// Whether all replicas in sync store a message before it is acknowledged; only with mode `Controller`.
-    /// Deprecated: they always do, and false is rejected. Default: true. Live.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub all_ack_in_sync_state_set: Option<bool>,
     /// The longest time since a slave was last caught up with the master for it to count as in sync, a duration between
     /// 1s and 1h. Default: `15s`. Live.
     #[schemars(schema_with = "schema::duration")]
@@ -148,18 +141,6 @@ pub enum FlushMode {
     Sync,
 }
 
-/// A replica that keeps running but receives no traffic.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct FencedMember {
-    /// The index of the replica's broker group, 0 to 999.
-    #[schemars(range(min = 0, max = 999))]
-    pub group: i32,
-    /// The replica's ordinal in the broker group, 0 to 4.
-    #[schemars(range(min = 0, max = 4))]
-    pub ordinal: i32,
-}
-
 impl Brokers {
     /// The highest index of a broker group.
     pub const MAX_GROUP_INDEX: i32 = 999;
@@ -203,7 +184,6 @@ impl Default for Brokers {
             scale_out: ScaleOut::default(),
             scale_in: ScaleIn::default(),
             rollout: Rollout::default(),
-            fenced: Vec::new(),
             termination_grace_period: "120s".to_owned(),
             resources: Resources::default(),
             scheduling: Scheduling::default(),
@@ -218,7 +198,6 @@ impl Default for Replication {
             mode: ReplicationMode::Async,
             required_acks: None,
             min_in_sync_replicas: None,
-            all_ack_in_sync_state_set: None,
             max_slave_lag: "15s".to_owned(),
             catch_up_bytes_per_second: None,
         }

@@ -51,8 +51,6 @@ pub struct ScaleIn {
     /// do. `Block`: the broker group stays until they expire; `Drop`: it is removed, and consumers can no longer read
     /// them. Default: `Block`. Operator.
     pub retained_messages: RetainedMessages,
-    /// Whether unread messages are resent to the remaining broker groups. Default: false. Operator.
-    pub migrate_remaining: bool,
 }
 
 /// Whether a broker group waits for its consumers before it is removed.
@@ -96,10 +94,6 @@ pub struct Rollout {
     /// How long to wait between two broker groups, a duration. Default: `0s`. Operator.
     #[schemars(schema_with = "schema::duration")]
     pub pause_between: String,
-    /// `Any`, or the ordinal of the preferred master: after a rollout the master role moves back to it. Default: `Any`.
-    /// Operator.
-    #[schemars(regex(pattern = "^(Any|[0-4])$"), length(max = 3))]
-    pub preferred_master: String,
     /// Maintenance windows for restarts that are not urgent, at most 8. Default: always. Operator.
     #[schemars(length(max = 8))]
     pub window: Vec<RolloutWindow>,
@@ -148,7 +142,6 @@ impl Default for ScaleIn {
             idle_groups: IdleGroups::default(),
             ignore_idle_groups_after: "0s".to_owned(),
             retained_messages: RetainedMessages::default(),
-            migrate_remaining: false,
         }
     }
 }
@@ -160,7 +153,6 @@ impl Default for Rollout {
             approval: Approval::default(),
             max_groups_in_parallel: 1,
             pause_between: "0s".to_owned(),
-            preferred_master: "Any".to_owned(),
             window: Vec::new(),
         }
     }

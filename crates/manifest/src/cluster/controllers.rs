@@ -4,8 +4,6 @@
 //! (rolling restart). `Staged` starts an operation with several steps. `Fixed` means immutable. See
 //! [`crate::change_class::ChangeClass`].
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +21,6 @@ pub struct Controllers {
     pub storage: ControllerStorage,
     /// Failover timing and policies.
     pub failover: Failover,
-    /// Additional controller settings by key, at most 128. Live or restart, by key.
-    #[schemars(extend("maxProperties" = 128))]
-    pub config: BTreeMap<String, String>,
     /// CPU and memory of each controller. Restart.
     pub resources: Resources,
     /// Pod scheduling of the controllers. Restart.
@@ -92,7 +87,6 @@ impl Default for Controllers {
             replicas: 3,
             storage: ControllerStorage::default(),
             failover: Failover::default(),
-            config: BTreeMap::new(),
             resources: Resources::default(),
             scheduling: Scheduling::default(),
             pod_template: None,

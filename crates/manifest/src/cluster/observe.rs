@@ -20,9 +20,6 @@ pub struct Logging {
     pub level: LogLevel,
     /// The format of log lines. Default: `Json`. Restart.
     pub format: LogFormat,
-    /// Log levels by target name. Live.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub targets: BTreeMap<String, String>,
 }
 
 /// The minimum severity that is logged.

@@ -172,10 +172,6 @@ pub struct Acl {
     /// Whether unauthorized requests are rejected (`Enforce`), or logged, counted and served (`Report`). Default:
     /// `Enforce`. Live.
     pub enforcement: Enforcement,
-    /// Deprecated: the version of RocketMQ's ACL is always `V2`. `V1` is rejected, but `gantry access import` converts its
-    /// files. Default: `V2`.
-    /// Fixed.
-    pub version: AclVersion,
     /// The Secret with `username` and `password` of the super user; required when enabled. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub super_user_secret_ref: Option<SecretRef>,
@@ -202,14 +198,6 @@ pub struct SecretRef {
     /// The name of the Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-}
-
-/// The version of RocketMQ's ACL.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub enum AclVersion {
-    V1,
-    #[default]
-    V2,
 }
 
 /// The decision for topics and consumer groups that no policy matches.

@@ -203,9 +203,6 @@ pub struct ControllersStatus {
     /// The pod of the Raft leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// Deprecated, and never reported: see the metric `gantry_controller_raft_term`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub term: Option<i64>,
     /// The identity of the Raft group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
@@ -226,9 +223,6 @@ pub struct ControllerMember {
     pub node_id: String,
     /// `leader`, `follower`, `learner`, `empty`, or `unknown` while it does not respond.
     pub role: String,
-    /// Deprecated, and never reported: it would change with every heartbeat. See `role`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_contact: Option<String>,
     /// Whether the controller is ready.
     pub ready: bool,
 }
@@ -467,9 +461,6 @@ pub struct LastFailover {
     pub possible_loss: bool,
     /// The time at which the previous master was lost, RFC 3339.
     pub at: String,
-    /// Deprecated, and never reported: `elected` includes the detection time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub detected: Option<String>,
     /// The duration from `at` until a new master was elected.
     pub elected: String,
     /// The duration from `at` until the broker group accepted messages again; empty until it does.

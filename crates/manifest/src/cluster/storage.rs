@@ -32,9 +32,6 @@ pub struct Storage {
     pub volume_attributes_class_name: Option<String>,
     /// The access mode of the volumes. Default: `ReadWriteOnce`. Fixed.
     pub access_mode: AccessMode,
-    /// A separate volume for the commit log; it cannot be added or removed later.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub commit_log: Option<CommitLog>,
     /// Whether the volumes of replicas removed by a scale-in are retained. Default: `Retain`. Operator.
     pub when_scaled: WhenScaled,
     /// The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other
@@ -59,19 +56,6 @@ pub struct Storage {
 pub enum WhenFull {
     DeleteOldest,
     RejectSends,
-}
-
-/// A separate volume for the commit log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct CommitLog {
-    /// The size of the volume, a quantity. Staged; volumes only grow.
-    #[schemars(schema_with = "schema::quantity")]
-    pub size: String,
-    /// The storage class of the volume. Default: that of the Kubernetes cluster. Fixed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub storage_class_name: Option<String>,
 }
 
 /// The kind of volume that holds the messages.
@@ -114,7 +98,6 @@ impl Default for Storage {
             storage_class_name: None,
             volume_attributes_class_name: None,
             access_mode: AccessMode::default(),
-            commit_log: None,
             when_scaled: WhenScaled::default(),
             on_lost_volume: LostVolume::default(),
             file_reserved_time: "72h".to_owned(),

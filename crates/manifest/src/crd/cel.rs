@@ -29,8 +29,6 @@ pub(crate) struct Rule {
 pub(crate) enum Transition {
     /// The value cannot change, be added or be removed.
     Fixed,
-    /// The field cannot be added or removed.
-    FixedPresence,
     /// A quantity cannot decrease.
     Grows,
     /// The field cannot change once it has this value.
@@ -43,7 +41,6 @@ impl Transition {
         let (new, old) = (format!("self{field}"), format!("oldSelf{field}"));
         match self {
             Transition::Fixed => format!("has({new}) == has({old}) && (!has({new}) || {new} == {old})"),
-            Transition::FixedPresence => format!("has({new}) == has({old})"),
             Transition::Grows => {
                 let amount = |size: &str| {
                     format!(
@@ -258,12 +255,6 @@ pub(crate) fn rules() -> Vec<Rule> {
              self.replication.minInSyncReplicas <= self.replicasPerGroup)",
             "only with replication.mode Controller, and at most replicasPerGroup",
         ),
-        rule(
-            "spec.brokers",
-            ".replication.allAckInSyncStateSet",
-            "!has(self.replication.allAckInSyncStateSet) || self.replication.mode == 'Controller'",
-            "only with replication.mode Controller; remove it",
-        ),
         fixed(
             "spec.brokers",
             ".groupNameTemplate",
@@ -306,13 +297,6 @@ pub(crate) fn rules() -> Vec<Rule> {
             "cannot change: stored messages would be left on the old volume",
         ),
         fixed("spec.brokers.storage", ".accessMode", "cannot change: volumes keep their access mode"),
-        change(
-            "spec.brokers.storage",
-            ".commitLog",
-            Transition::FixedPresence,
-            "cannot be added or removed: stored messages would be left on the old volume",
-        ),
-        grows("spec.brokers.storage.commitLog", ".size", "cannot shrink: volumes only grow"),
         url("spec.archive"),
         endpoint("spec.archive"),
         credentials("spec.archive.credentials"),

@@ -1,6 +1,9 @@
 //! Schemas of the Kubernetes types in scheduling fields, so that the API server rejects a misspelt key. They have only
 //! names and types, because Kubernetes' descriptions would take the definition beyond its size limit.
 //!
+//! For the same reason, the terms of an affinity are open objects. They reach the operator unchanged, which rejects a
+//! misspelt key in them.
+//!
 //! `allowedNamespaces` and `networkPolicyPeers` get no schema. For a client without strict field validation, the API server
 //! drops an unknown key, and the empty selector that remains would admit everyone.
 
@@ -47,28 +50,17 @@ fn spread_constraint() -> Value {
 }
 
 fn affinity() -> Value {
-    let node_term = object([("matchExpressions", requirements()), ("matchFields", requirements())]);
-    let nodes = terms(object([("nodeSelectorTerms", list(&node_term))]), "preference", node_term);
+    let term = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
+    let terms = |required: Value| {
+        object([
+            ("preferredDuringSchedulingIgnoredDuringExecution", list(&term)),
+            ("requiredDuringSchedulingIgnoredDuringExecution", required),
+        ])
+    };
 
-    let pod_term = object([
-        ("labelSelector", label_selector()),
-        ("matchLabelKeys", list(&text())),
-        ("mismatchLabelKeys", list(&text())),
-        ("namespaceSelector", label_selector()),
-        ("namespaces", list(&text())),
-        ("topologyKey", text()),
-    ]);
-    let pods = terms(list(&pod_term), "podAffinityTerm", pod_term);
-
+    let nodes = terms(object([("nodeSelectorTerms", list(&term))]));
+    let pods = terms(list(&term));
     object([("nodeAffinity", nodes), ("podAffinity", pods.clone()), ("podAntiAffinity", pods)])
-}
-
-fn terms(required: Value, preferred_name: &str, preferred: Value) -> Value {
-    let weighted = object([(preferred_name, preferred), ("weight", integer())]);
-    object([
-        ("preferredDuringSchedulingIgnoredDuringExecution", list(&weighted)),
-        ("requiredDuringSchedulingIgnoredDuringExecution", required),
-    ])
 }
 
 fn label_selector() -> Value {
@@ -110,6 +102,7 @@ mod tests {
     fn with_every_field(schema: &Value) -> Value {
         match (schema["type"].as_str().unwrap(), schema["properties"].as_object()) {
             (_, Some(fields)) => fields.iter().map(|(name, field)| (name, with_every_field(field))).collect(),
+            ("object", None) if schema["x-kubernetes-preserve-unknown-fields"] == true => json!({}),
             ("object", None) => json!({ "a": "b" }),
             ("array", _) => json!([with_every_field(&schema["items"])]),
             ("integer", _) => json!(1),
@@ -128,8 +121,15 @@ mod tests {
 
     #[test]
     fn the_schemas_have_exactly_the_fields_of_the_kubernetes_types() {
-        assert_describes::<Affinity>(&affinity());
         assert_describes::<Toleration>(&toleration());
         assert_describes::<TopologySpreadConstraint>(&spread_constraint());
+    }
+
+    #[test]
+    fn the_schema_of_an_affinity_has_all_its_lists_of_terms() {
+        let read: Affinity = serde_json::from_value(with_every_field(&affinity())).unwrap();
+
+        let text = format!("{read:?}");
+        assert!(!text.contains("affinity: None") && !text.contains("execution: None"), "{read:#?}");
     }
 }

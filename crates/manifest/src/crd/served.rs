@@ -5,7 +5,6 @@ use settings::broker::mappedFileSizeCommitLog;
 
 use super::scheduling;
 use crate::config_keys::{BY_ROLE, identity_keys};
-use crate::support::UNSUPPORTED;
 
 /// Values whose best default may change with experience. The API server would store a default in each new object, where
 /// no later release could improve it, so the operator applies these. A default that decides what is kept or acknowledged
@@ -37,11 +36,6 @@ pub(super) fn adapt(spec: &mut Value) {
     for path in TUNING {
         let default = field(spec, path).remove("default");
         assert!(default.is_some(), "{path} has no default");
-    }
-
-    for (path, why) in UNSUPPORTED {
-        let description = &mut field(spec, path)["description"];
-        *description = json!(format!("Deprecated: {why}. {}", description.as_str().unwrap_or_default()));
     }
 
     for (role, _) in BY_ROLE {

@@ -8,6 +8,7 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
 use super::{CommonSpec, GroupSpec, Kind, Status, TopicSpec, UserSpec};
+use crate::api_versions::with_former_name;
 use crate::crd;
 use crate::parse::to_yaml;
 
@@ -18,11 +19,9 @@ pub(super) const UNREAD_QUEUES: &str =
     "writeQueues must not exceed readQueues, or messages go to queues that no consumer reads";
 pub(super) const PLACEMENT: &str =
     "placement.groups is required with type Groups, and not allowed with type All";
-pub(super) const COMPACTION: &str =
-    "cleanupPolicy Compaction is not supported; remove it, and use a longer retention";
 pub(super) const ONE_PASSWORD: &str = "password takes either secretRef or generate";
 
-static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| Kind::ALL.map(build));
+static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| Kind::ALL.map(build).map(with_former_name));
 
 /// Returns the definition of a kind.
 pub fn definition(kind: Kind) -> &'static Value {
@@ -71,7 +70,7 @@ fn build(kind: Kind) -> Value {
                 "shortNames": [short], "categories": ["gantry"],
             },
             "versions": [{
-                "name": "v1alpha1", "served": true, "storage": true, "subresources": { "status": {} },
+                "name": "v1", "served": true, "storage": true, "subresources": { "status": {} },
                 "additionalPrinterColumns": [
                     column("CLUSTER", "string", ".spec.clusterRef.name"),
                     column("READY", "string", ".status.conditions[?(@.type==\"Ready\")].status"),
@@ -111,7 +110,6 @@ fn rules(kind: Kind) -> Vec<Value> {
             immutable("messageType"),
             rule("self.writeQueues <= self.readQueues", UNREAD_QUEUES),
             rule("(self.placement.type == 'Groups') == (size(self.placement.groups) > 0)", PLACEMENT),
-            rule("self.cleanupPolicy == 'Delete'", COMPACTION),
         ]),
         Kind::Group => {}
         Kind::User => {

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Action, Kind, check_resource, read};
-use crate::parse::{API_VERSION, one_line, to_yaml, values};
+use crate::api_versions::API_VERSION;
+use crate::parse::{one_line, to_yaml, values};
 
 /// The minimum length of access keys and secret keys in ACL 1.0.
 const MIN_KEY_LEN: usize = 7;

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::definition::{COMPACTION, ONE_PASSWORD, PLACEMENT, UNREAD_QUEUES, spec_schema};
+use super::definition::{ONE_PASSWORD, PLACEMENT, UNREAD_QUEUES, spec_schema};
 use super::policy::{check_action, check_resource, check_source, is_name_character};
-use super::{CleanupPolicy, Document, Kind, PlacementType, ROTATE, Spec, Status, TopicSpec, UserSpec};
-use crate::parse::API_VERSION;
+use super::{Document, Kind, PlacementType, ROTATE, Spec, Status, TopicSpec, UserSpec};
+use crate::api_versions::{API_VERSION, is_served};
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
 use crate::validate::archive::{MAX_RETENTION_DAYS, check_hours};
@@ -79,7 +79,7 @@ pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problem
     let document = typed(kind, &written)
         .map_err(|error| Problems(vec![Problem::plain("", format!("read the custom resource: {error}"))]))?;
     let mut violations = Problems::default();
-    if written["apiVersion"] != API_VERSION {
+    if !is_served(&written["apiVersion"]) {
         violations.reject("apiVersion", &written["apiVersion"], format!("must be {API_VERSION}"));
     }
     check_names(&document, &mut violations);
@@ -155,9 +155,6 @@ fn check_topic(topic: &TopicSpec, problems: &mut Problems) {
     if let Some(text) = topic.retention.as_deref().and_then(|period| check_hours(period, MAX_RETENTION_DAYS))
     {
         problems.reject("spec.retention", &topic.retention, text);
-    }
-    if topic.cleanup_policy == CleanupPolicy::Compaction {
-        problems.reject("spec.cleanupPolicy", "Compaction", COMPACTION);
     }
 }
 

@@ -77,8 +77,6 @@ pub struct TopicSpec {
     pub permission: Permission,
     /// The broker groups that store the topic's messages.
     pub placement: Placement,
-    /// Deprecated: old messages are always deleted. `Compaction` is rejected; use a longer retention instead.
-    pub cleanup_policy: CleanupPolicy,
     /// How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days.
     /// Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,7 +96,6 @@ impl Default for TopicSpec {
             write_queues: 8,
             permission: Permission::ReadWrite,
             placement: Placement::default(),
-            cleanup_policy: CleanupPolicy::Delete,
             retention: None,
             force: false,
         }
@@ -149,14 +146,6 @@ pub enum PlacementType {
     #[default]
     All,
     Groups,
-}
-
-/// How old messages are removed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub enum CleanupPolicy {
-    #[default]
-    Delete,
-    Compaction,
 }
 
 /// A consumer group.

@@ -283,7 +283,7 @@ mod tests {
 
     fn load(fields: &str, brokers: &str) -> Result<Validated, Problems> {
         crate::load(&format!(
-            "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
              spec: {{ brokers: {{ storage: {{ size: 4Gi }}, {brokers} }}, {fields} }}\n"
         ))
     }

@@ -10,7 +10,6 @@ use crate::units::{ByteSize, parse_duration, parse_quantity};
 /// A controller that has lost its majority may continue to grant leases for this long.
 const LEASE_MARGIN: Duration = Duration::from_millis(500);
 const MIN_IN_SYNC: &str = "spec.brokers.replication.minInSyncReplicas";
-const ALL_ACK: &str = "spec.brokers.replication.allAckInSyncStateSet";
 
 /// Adds all violations of these rules to `problems`.
 pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
@@ -33,9 +32,6 @@ fn check_without_controllers(spec: &ClusterSpec, problems: &mut Problems) {
     if let Some(min_in_sync) = replication.min_in_sync_replicas {
         problems.reject(MIN_IN_SYNC, min_in_sync, &text);
     }
-    if let Some(all_ack) = replication.all_ack_in_sync_state_set {
-        problems.reject(ALL_ACK, all_ack, &text);
-    }
 }
 
 fn check_brokers(brokers: &Brokers, problems: &mut Problems) {
@@ -47,11 +43,6 @@ fn check_brokers(brokers: &Brokers, problems: &mut Problems) {
             "must be at most spec.brokers.replicasPerGroup, which is {replicas}: no message could be acknowledged"
         );
         problems.reject(MIN_IN_SYNC, min_in_sync, text);
-    }
-    if brokers.replication.all_ack_in_sync_state_set == Some(false) {
-        let text =
-            "not supported yet: a replica that lacks acknowledged messages could be elected; remove it";
-        problems.reject(ALL_ACK, false, text);
     }
     if brokers.storage.kind == StorageType::EmptyDir {
         let text = "needs spec.brokers.storage.type PersistentVolumeClaim, which is EmptyDir: a replica is elected for what it \

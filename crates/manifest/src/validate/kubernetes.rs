@@ -163,7 +163,7 @@ fn check_images(spec: &ClusterSpec, problems: &mut Problems) {
     ];
     for (role, reference) in overrides {
         if let Some(reference) = reference.as_deref().filter(|reference| !is_image(reference)) {
-            let text = "must be an image's reference, such as registry.example.com/mq/gantry-broker:0.3.0";
+            let text = "must be an image's reference, such as registry.example.com/mq/gantry-broker:1.0.0";
             problems.reject(&format!("spec.image.overrides.{role}"), reference, text);
         }
     }

@@ -38,7 +38,7 @@ mod tests {
     use crate::{Validated, check_memory_limits};
 
     fn cluster(brokers: &str, others: &str) -> Validated {
-        let head = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq }";
+        let head = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq }";
         let brokers = format!("groups: 1, replicasPerGroup: 1, storage: {{ size: 10Gi }}, {brokers}");
         crate::load(&format!("{head}\nspec: {{ version: 0.3.0, brokers: {{ {brokers} }}, {others} }}"))
             .unwrap()

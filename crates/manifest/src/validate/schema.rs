@@ -11,10 +11,10 @@ use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_numb
 use crate::null_keys::UNKNOWN;
 use crate::problem::{Problem, Problems, child};
 use crate::suggest::nearest;
-use crate::support::{self, REPLACED, RESERVED};
+use crate::support::{REPLACED, RESERVED};
 use crate::units::{DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
 use crate::validate::embedded;
-use crate::{config_keys, crd, null_keys};
+use crate::{config_keys, crd, null_keys, removed};
 
 /// Fields that Kubernetes fills in.
 const SERVER_SIDE: &[&str] = &[
@@ -31,7 +31,7 @@ const SERVER_SIDE: &[&str] = &[
 
 /// Example values of required fields, for error messages.
 const EXAMPLES: &[(&str, &str)] = &[
-    ("apiVersion", "gantry.rs/v1alpha1"),
+    ("apiVersion", "gantry.rs/v1"),
     ("kind", "RocketMQCluster"),
     ("metadata", "{ name: dev }"),
     ("metadata.name", "dev"),
@@ -105,6 +105,10 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
             return false;
         }
         let Some(field) = fields.get(name) else {
+            if let Some(removed) = removed::find(&path) {
+                problems.0.extend(removed.check(value));
+                return false;
+            }
             let unknown = || Problem::with_value(&path, value, unknown_field(fields, &path, name));
             problems.0.push(null_keys::joined(parent, name).unwrap_or_else(unknown));
             return false;
@@ -203,9 +207,6 @@ fn check_pattern(pattern: &str, text: &str) -> Option<&'static str> {
         && text.len() <= 12
         && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     match pattern {
-        "^(Any|[0-4])$" if !["Any", "0", "1", "2", "3", "4"].contains(&text) => {
-            Some("must be Any, or the ordinal of a replica from 0 to 4 in quotes")
-        }
         "^[a-z][a-z0-9]{0,11}$" if !is_listener_name => {
             Some("must be a lower-case letter and up to 11 lower-case letters and digits")
         }
@@ -236,10 +237,7 @@ fn unknown_field(fields: &Value, path: &str, name: &str) -> String {
     if let Some(guess) = nearest(name, known.clone()) {
         return format!("{UNKNOWN}, did you mean {guess}?");
     }
-    let parent = path.strip_suffix(name).unwrap_or(path);
-    let allowed: Vec<&str> =
-        known.filter(|name| !support::is_unsupported(&format!("{parent}{name}"))).collect();
-    format!("{UNKNOWN}; allowed are {}", allowed.join(", "))
+    format!("{UNKNOWN}; allowed are {}", Vec::from_iter(known).join(", "))
 }
 
 fn not_a_choice(allowed: &[&str], text: &str) -> String {
@@ -315,7 +313,7 @@ mod tests {
     /// Returns the minimal valid document, with `value` set at `path`.
     fn document_with(path: &[&str], value: Value) -> Value {
         let mut document = json!({
-            "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
+            "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
             "spec": { "version": "0.3.0", "brokers": { "storage": { "size": "1Gi" } } },
         });
         let mut place = &mut document;
@@ -347,7 +345,6 @@ mod tests {
                 "autoscaling",
                 "caSecretRef",
                 "certificate",
-                "commitLog",
                 "commonMetadata",
                 "issuer",
                 "namespaceLimits",

@@ -3,9 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::cluster::{
-    AclVersion, ClusterSpec, InternalNames, IssuerType, Listener, ListenerType, Tls, TlsMode,
-};
+use crate::cluster::{ClusterSpec, InternalNames, IssuerType, Listener, ListenerType, Tls, TlsMode};
 use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
 use crate::validate::kubernetes::is_name;
@@ -38,10 +36,6 @@ pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
             "spec.acl.quotas",
             "quotas apply to users, so they need acl.enabled; set it, or remove them",
         );
-    }
-    if spec.acl.version == AclVersion::V1 {
-        let text = "no server reads a plain_acl.yml; remove the field, and convert the file with gantry access import";
-        problems.reject("spec.acl.version", "V1", text);
     }
 }
 
@@ -182,7 +176,7 @@ mod tests {
         ];
         for (fields, rejected_path) in cases {
             let text = format!(
-                "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+                "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
                  spec: {{ version: 0.3.0, brokers: {{ storage: {{ size: 4Gi }} }}, {fields} }}\n"
             );
             let problems = crate::load(&text).err().unwrap_or_default();

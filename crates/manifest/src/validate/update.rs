@@ -143,7 +143,6 @@ fn version_jump(before: &Value, after: &Value) -> Option<Problem> {
 fn is_allowed(transition: Transition, old: Option<&Value>, new: Option<&Value>) -> bool {
     match transition {
         Transition::Fixed => old == new,
-        Transition::FixedPresence => old.is_some() == new.is_some(),
         Transition::Grows => {
             let amount = |value: Option<&Value>| value.and_then(Value::as_str).and_then(parse_quantity);
             amount(old).zip(amount(new)).is_none_or(|(old, new)| new >= old)
@@ -213,14 +212,6 @@ mod tests {
                      mode; set it back to \"ReadWriteOnce\"",
                     "spec.brokers.storage.storageClassName: \"x\": cannot change: volumes keep their class; remove it, \
                      it was not set",
-                ],
-            ),
-            (
-                storage(json!({ "commitLog": { "size": "2Gi" } })),
-                storage(json!({})),
-                vec![
-                    "spec.brokers.storage.commitLog: cannot be added or removed: stored messages would be left on the old volume; set it \
-                     back to {\"size\":\"2Gi\"}",
                 ],
             ),
             (json!({ "version": "0.3.0" }), json!({ "version": "0.4.1" }), vec![]),

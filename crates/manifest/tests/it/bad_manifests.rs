@@ -12,7 +12,7 @@ fn problems(text: &str) -> Vec<String> {
 
 fn with(metadata: &str, spec: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ {metadata} }}\nspec: {{ {spec} }}\n"
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ {metadata} }}\nspec: {{ {spec} }}\n"
     )
 }
 
@@ -60,38 +60,35 @@ fn base_manifests_are_valid() {
 #[test]
 fn file_without_exactly_one_cluster_is_rejected() {
     check(&[
-        (raw(""), &["the file holds no manifest; expected one RocketMQCluster of gantry.rs/v1alpha1"]),
+        (raw(""), &["the file holds no manifest; expected one RocketMQCluster of gantry.rs/v1"]),
         (
             raw("# nothing\n---\n"),
-            &["the file holds no manifest; expected one RocketMQCluster of gantry.rs/v1alpha1"],
+            &["the file holds no manifest; expected one RocketMQCluster of gantry.rs/v1"],
         ),
         (
             raw("- a\n- b\n"),
-            &["the file holds no map of fields; expected one RocketMQCluster of gantry.rs/v1alpha1"],
+            &["the file holds no map of fields; expected one RocketMQCluster of gantry.rs/v1"],
         ),
         (
             raw("just text"),
-            &["the file holds no map of fields; expected one RocketMQCluster of gantry.rs/v1alpha1"],
+            &["the file holds no map of fields; expected one RocketMQCluster of gantry.rs/v1"],
         ),
         (
             raw("apiVersion: v1\nkind: ConfigMap\n"),
-            &[
-                r#"apiVersion: "v1": must be gantry.rs/v1alpha1"#,
-                r#"kind: "ConfigMap": must be RocketMQCluster"#,
-            ],
+            &[r#"apiVersion: "v1": must be gantry.rs/v1"#, r#"kind: "ConfigMap": must be RocketMQCluster"#],
         ),
         (
-            raw("apiVersion: gantry.rs/v1alpha1\nkind: RocketMQTopic\n"),
+            raw("apiVersion: gantry.rs/v1\nkind: RocketMQTopic\n"),
             &[r#"kind: "RocketMQTopic": must be RocketMQCluster"#],
         ),
         (
-            raw("apiVersion: gantry.rs/v1\nkind: RocketMQCluster\n"),
-            &[r#"apiVersion: "gantry.rs/v1": must be gantry.rs/v1alpha1"#],
+            raw("apiVersion: gantry.rs/v2\nkind: RocketMQCluster\n"),
+            &[r#"apiVersion: "gantry.rs/v2": must be gantry.rs/v1"#],
         ),
         (
             raw("kind: A\n---\nkind: B\n---\nx: 1\n"),
             &[
-                "the file holds 3 documents (A, B, no kind); expected exactly one RocketMQCluster of gantry.rs/v1alpha1",
+                "the file holds 3 documents (A, B, no kind); expected exactly one RocketMQCluster of gantry.rs/v1",
             ],
         ),
         (
@@ -107,18 +104,18 @@ fn file_without_exactly_one_cluster_is_rejected() {
         (
             raw("{}"),
             &[
-                "apiVersion: required, for example gantry.rs/v1alpha1",
+                "apiVersion: required, for example gantry.rs/v1",
                 "kind: required, for example RocketMQCluster",
                 "metadata: required, for example { name: dev }",
                 r#"spec: required, for example { brokers: { storage: { size: 10Gi } } }"#,
             ],
         ),
         (
-            raw("apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {name: dev}\n"),
+            raw("apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {name: dev}\n"),
             &[r#"spec: required, for example { brokers: { storage: { size: 10Gi } } }"#],
         ),
         (
-            raw("apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {name: dev}\nspec:\n"),
+            raw("apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {name: dev}\nspec:\n"),
             &[r#"spec: required, for example { brokers: { storage: { size: 10Gi } } }"#],
         ),
     ]);
@@ -344,7 +341,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec("logging: { targets: { a: b } }"),
             &[
-                r#"spec.logging.targets: {"a":"b"}: not supported yet: one level applies to the whole server; remove it"#,
+                r#"spec.logging.targets: {"a":"b"}: not a field: one level applies to the whole server; remove it"#,
             ],
         ),
         (
@@ -397,7 +394,7 @@ fn ports_are_checked_for_the_listed_groups() {
     ] {
         let load = |index: u32| {
             manifest::load(&format!(
-                "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: dev }}, spec: {{ \
+                "{{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: {{ name: dev }}, spec: {{ \
                  brokers: {{ groupIndexes: [0, {index}], storage: {{ size: 1Gi }} }}, listeners: [\
                  {{ name: internal, type: PodService, port: 10911 }}, {{ name: out, port: 20911, {listener} }}] }} }}"
             ))
@@ -546,7 +543,7 @@ fn invalid_replication_settings_are_rejected() {
         (
             brokers("replication: { mode: Controller, minInSyncReplicas: 3, allAckInSyncStateSet: false }"),
             &[
-                "spec.brokers.replication.allAckInSyncStateSet: false: not supported yet: a replica that lacks acknowledged messages could be elected; remove it",
+                "spec.brokers.replication.allAckInSyncStateSet: false: not a field: in mode Controller, all replicas in sync store a message before it is acknowledged; remove it",
                 "spec.brokers.replication.minInSyncReplicas: 3: must be at most spec.brokers.replicasPerGroup, which is 2: no message could be acknowledged",
             ],
         ),
@@ -625,7 +622,7 @@ fn invalid_replication_settings_are_rejected() {
         (
             brokers("replication: { allAckInSyncStateSet: false }"),
             &[
-                "spec.brokers.replication.allAckInSyncStateSet: false: only with spec.brokers.replication.mode Controller, which is Async; remove it, or set the mode to Controller",
+                "spec.brokers.replication.allAckInSyncStateSet: false: not a field: in mode Controller, all replicas in sync store a message before it is acknowledged; remove it",
             ],
         ),
         (
@@ -697,7 +694,13 @@ fn invalid_storage_settings_are_rejected() {
         ),
         (storage("size: 0"), &[r#"spec.brokers.storage.size: "0": must be more than 0"#]),
         (
-            storage("type: EmptyDir, size: 32Mi"),
+            storage("type: EmptyDir, size: 2Gi"),
+            &[
+                r#"spec.brokers.storage.size: "2Gi": must be at least 4Gi with storage.type EmptyDir: room for 4 files of messages, of 1Gi each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"#,
+            ],
+        ),
+        (
+            with("name: dev", "version: 1.0.0, brokers: { storage: { type: EmptyDir, size: 32Mi } }"),
             &[
                 r#"spec.brokers.storage.size: "32Mi": must be at least 64Mi with storage.type EmptyDir: room for 4 files of messages, of 16Mi each; or set spec.brokers.config.mappedFileSizeCommitLog smaller"#,
             ],
@@ -744,7 +747,7 @@ fn invalid_storage_settings_are_rejected() {
         (
             storage("size: 1Gi, commitLog: { size: 1Gi }"),
             &[
-                r#"spec.brokers.storage.commitLog.size: "1Gi": not supported yet: a broker keeps everything in one directory; remove it"#,
+                r#"spec.brokers.storage.commitLog: {"size":"1Gi"}: not a field: a broker keeps everything on one volume; remove it"#,
             ],
         ),
         (
@@ -764,7 +767,7 @@ fn invalid_storage_settings_are_rejected() {
 #[test]
 fn all_problems_are_listed_in_field_order() {
     let text = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: Dev, label: {} }
 spec:
@@ -816,7 +819,7 @@ fn version_must_be_semantic() {
     for version in ["v1.0.0", "1.0", "01.0.0", "1.0.0-", "1.0.0-01", "1.0.0+", "latest", "1.0.0.0"] {
         let text =
             with("name: dev", &format!("version: '{version}', brokers: {{ storage: {{ size: 1Gi }} }}"));
-        let expected = format!("spec.version: \"{version}\": must be a semantic version, such as 0.3.0");
+        let expected = format!("spec.version: \"{version}\": must be a semantic version, such as 1.0.0");
         assert_eq!(problems(&text), [expected], "{version}");
     }
 }
@@ -886,7 +889,7 @@ fn values_that_kubernetes_would_reject_are_rejected_early() {
         (
             spec("image: { pullSecrets: [{ name: my secret }], overrides: { broker: \"a b\" } }"),
             &[
-                r#"spec.image.overrides.broker: "a b": must be an image's reference, such as registry.example.com/mq/gantry-broker:0.3.0"#,
+                r#"spec.image.overrides.broker: "a b": must be an image's reference, such as registry.example.com/mq/gantry-broker:1.0.0"#,
                 r#"spec.image.pullSecrets[0].name: "my secret": must be lower-case letters, digits, dashes and dots, with a letter or digit at both ends"#,
             ],
         ),
@@ -964,7 +967,7 @@ fn common_metadata_must_not_set_what_the_operator_sets() {
     ];
     for (given, expected) in cases {
         let text = format!(
-            "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
              spec: {{ brokers: {{ storage: {{ size: 10Gi }} }}, commonMetadata: {{ {given} }} }}\n"
         );
         let problems = manifest::load(&text).unwrap_err().to_string();

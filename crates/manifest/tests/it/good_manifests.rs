@@ -10,7 +10,7 @@ use manifest::units::ByteSize;
 use manifest::{BrokerRole, Effective, EffectiveBrokers, EffectiveNameServers, broker, load, resolve};
 
 const SMALLEST: &str = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: dev }
 spec: { version: 0.3.0, brokers: { storage: { size: 10Gi } } }
@@ -19,7 +19,7 @@ spec: { version: 0.3.0, brokers: { storage: { size: 10Gi } } }
 const EVERYTHING: &str = "
 # A comment, and a document marker as kubectl accepts it.
 ---
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: orders
@@ -229,7 +229,7 @@ fn null_field_counts_as_unset() {
 
 #[test]
 fn json_is_read_like_yaml() {
-    let text = r#"{"apiVersion":"gantry.rs/v1alpha1","kind":"RocketMQCluster","metadata":{"name":"dev"},
+    let text = r#"{"apiVersion":"gantry.rs/v1","kind":"RocketMQCluster","metadata":{"name":"dev"},
         "spec":{"version":"0.3.0","brokers":{"storage":{"size":"10Gi"}}}}"#;
     assert_eq!(effective(text), effective(SMALLEST));
 }
@@ -252,7 +252,7 @@ fn effective_manifest_serializes_amounts_in_manifest_notation() {
 #[test]
 fn kubernetes_only_fields_are_accepted_and_listed() {
     let text = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: orders, namespace: messaging }
 spec:
@@ -420,7 +420,7 @@ fn example_manifests_are_valid() {
 fn numbers_need_no_quotes_and_both_spellings_of_a_unit_are_read() {
     let spelt = |fields: &str| {
         let text = format!(
-            "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
              spec: {{ version: 0.3.0, brokers: {{ {fields} }} }}\n"
         );
         load(&text).unwrap()

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 fn problems(brokers: &str, rest: &str) -> String {
     let text = format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev, creationTimestamp: null }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: dev, creationTimestamp: null }}\n\
          spec:\n  version: 0.3.0\n  brokers:\n    storage: {{ size: 1Gi }}\n    {brokers}\n{rest}"
     );
     load_all(&text).err().map(|problems| problems.to_string()).unwrap_or_default()
@@ -90,7 +90,7 @@ fn no_object_or_map_of_a_cluster_drops_a_joined_key() {
 #[test]
 fn other_kinds_reject_joined_keys_without_quoting_passwords() {
     let document = |kind: &str, fields: &str| {
-        let head = format!("---\napiVersion: gantry.rs/v1alpha1\nkind: {kind}\nmetadata: {{ name: a }}");
+        let head = format!("---\napiVersion: gantry.rs/v1\nkind: {kind}\nmetadata: {{ name: a }}");
         problems("", &format!("{head}\nspec: {{ clusterRef: {{ name: dev }}, {fields} }}"))
     };
     for kind in Kind::ALL.map(Kind::as_str) {

@@ -2,7 +2,7 @@
 
 use manifest::documents::{self, plain_acl};
 
-const CLUSTER: &str = "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata:\n  name: dev\n  \
+const CLUSTER: &str = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata:\n  name: dev\n  \
                        annotations: { note: 'a\u{a0}b' } # c\u{3000}d\nspec:\n  version: 0.3.0\n  brokers:\n    \
                        groups: 1\n    storage: { size: 1Gi }\n";
 
@@ -34,7 +34,7 @@ fn such_a_space_in_a_string_or_a_comment_is_valid_and_is_not_blamed() {
 
 #[test]
 fn files_of_custom_resources_and_acl_files_get_the_same_error() {
-    let topic = "apiVersion: gantry.rs/v1alpha1\nkind:\u{a0}RocketMQTopic\nmetadata: { name: t }\n";
+    let topic = "apiVersion: gantry.rs/v1\nkind:\u{a0}RocketMQTopic\nmetadata: { name: t }\n";
     let acl = "accounts:\n- accessKey:\u{a0}shop\n  secretKey: 12345678\n";
     let errors =
         [documents::load(topic).unwrap_err().to_string(), plain_acl::import(acl, "dev").err().unwrap()];

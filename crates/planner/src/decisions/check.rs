@@ -26,7 +26,8 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
 
     let mut problems = Vec::from_iter(version_jump(desired));
     problems.extend(rollback_without_feature(desired, members));
-    let invalid = desired.validated.problems_on_kubernetes().iter();
+    let for_version = desired.validated.problems_with_version(&desired.effective.version);
+    let invalid = desired.validated.problems_on_kubernetes().iter().chain(&for_version);
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.into(), problem.to_string())));
     // The manifest may name broker groups that only the archive has so far.
     if !archived_groups::is_undecided(desired) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::CommonMetadata;
+use manifest::versions::is_before_1;
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
@@ -34,7 +35,7 @@ pub(crate) fn annotated(
         "namespace": desired.names.namespace,
         "labels": desired.labels(part),
         "annotations": annotations,
-        "ownerReferences": [owner_reference(&desired.names.cluster, &desired.observed.cluster.uid)],
+        "ownerReferences": [owner_reference(&desired.names.cluster, &desired.observed.cluster.uid, &desired.effective.version)],
     });
     add_common_metadata(&mut body, desired.spec().common_metadata.as_ref());
     with_hash(Object { reference: ObjectRef::new(kind, name), json: body })
@@ -82,10 +83,12 @@ pub(crate) fn kept_with_volumes(desired: &Desired, mut object: Object) -> Object
     with_hash(object)
 }
 
-/// Returns the owner reference that makes an object a child resource of a cluster.
-pub(crate) fn owner_reference(cluster: &str, uid: &str) -> Value {
+/// Returns the owner reference that makes an object a child resource of a cluster of this version. A cluster before 1.0
+/// keeps the former API version, so that an upgrade of the operator rewrites none of its objects.
+pub(crate) fn owner_reference(cluster: &str, uid: &str, version: &str) -> Value {
+    let api_version = if is_before_1(version) { manifest::FORMER_API_VERSION } else { manifest::API_VERSION };
     json!({
-        "apiVersion": manifest::API_VERSION,
+        "apiVersion": api_version,
         "kind": manifest::KIND,
         "name": cluster,
         "uid": uid,

@@ -80,7 +80,7 @@ mod tests {
     /// Returns the name and selector of each budget.
     fn budgets(brokers: &str, hide: Option<u32>) -> Vec<(String, Value)> {
         let text = format!(
-            "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec: {{ version: 0.3.0, \
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec: {{ version: 0.3.0, \
              nameServers: {{ replicas: 1 }}, brokers: {{ storage: {{ size: 1Gi }}, {brokers} }} }}\n"
         );
         let (validated, observed) = (manifest::load(&text).unwrap(), Observed::default());

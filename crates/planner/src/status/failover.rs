@@ -37,7 +37,6 @@ pub(super) fn controllers(
             pod: desired.names.controller(ordinal),
             node_id: response.map(|response| response.node_id.clone()).unwrap_or_default(),
             role: role.to_owned(),
-            last_contact: None,
             ready: is_healthy(desired, observed, ordinal),
         }
     };
@@ -49,7 +48,6 @@ pub(super) fn controllers(
         replicas: to_i32(members.len()),
         ready: to_i32(members.iter().filter(|member| member.ready).count()),
         leader: leader.map(|ordinal| desired.names.controller(ordinal)),
-        term: None,
         identity: outcome.raft.identity.clone(),
         initialized: outcome.raft.initialized,
         members,
@@ -108,7 +106,6 @@ fn latest(
         cause: last.cause.clone(),
         possible_loss: last.possible_loss,
         at: at.unwrap_or(desired.now).to_string(),
-        detected: None,
         elected: after(last.elected_ms),
         writable: last.writable_ms.map(after).unwrap_or_default(),
     })

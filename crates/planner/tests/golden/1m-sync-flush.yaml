@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 88c37730faf5edd9
+    gantry.rs/intent-hash: 0980b300fedf7a2c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
   name: one-sync
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 580394b961a4d5a2
+    gantry.rs/intent-hash: 2293548c48f11cc3
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
   name: one-sync-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: d3fdf29bee2e9f85
+    gantry.rs/intent-hash: 26b89fc8ca5150fc
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0a4c189488fec87c
+    gantry.rs/intent-hash: 8fdaee07ce22dd45
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6b9d0335ca5be13c
+    gantry.rs/intent-hash: 75b591d3677cb8e3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: b891a79c201af9a6
+    gantry.rs/intent-hash: b6a196d924a05dd7
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
   name: one-sync-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -190,20 +190,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 142db1d455990f51
+    gantry.rs/intent-hash: c3cff0e1decf4eb6
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: one-sync-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -348,19 +348,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b88269a83189452a
+    gantry.rs/intent-hash: 7b7d35f588473ebf
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv-d6a5cc20
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -375,18 +375,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0998f868fb6949fc
+    gantry.rs/intent-hash: 09730d2a5b0c90d1
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
   name: one-sync-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -397,19 +397,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: fee631c0eb171d37
+    gantry.rs/intent-hash: 27437dc230853f04
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -434,20 +434,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 29d971e18fc9e99f
+    gantry.rs/intent-hash: 887e6c8c6a1717fc
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: one-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -496,19 +496,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f1c9d5056f738b28
+    gantry.rs/intent-hash: 0e03dc18fc147573
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
   name: one-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -527,13 +527,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 29c12bfe9e1650ec
+        gantry.rs/template-hash: 251f14de298e8620
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: one-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: one-sync
         gantry.rs/component: namesrv
     spec:
@@ -578,7 +578,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -751,20 +751,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e557246430371ee7
+    gantry.rs/intent-hash: 803794234d087ec2
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: one-sync-broker-0-5e6c7e5b
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -796,7 +796,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 597a82586cdbc2fd
+    gantry.rs/intent-hash: 1aefd08cbd011b24
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -804,14 +804,14 @@ metadata:
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: one-sync-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -822,21 +822,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 715001b771d719a2
+    gantry.rs/intent-hash: 56663b17e3b5c97a
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: one-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -858,13 +858,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 89a26f8763b2e483
+        gantry.rs/template-hash: d56808c7813a9dff
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: one-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: one-sync
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -920,7 +920,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1044,18 +1044,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 217100f07e53d212
+    gantry.rs/intent-hash: 825aef1431b7939b
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: one-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
   name: one-sync-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: a65bf69f0ad09021
+    gantry.rs/intent-hash: 5d9204760365887e
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
   name: two-slaves-async
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 462db92c0c302348
+    gantry.rs/intent-hash: 306cc55909342b5f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
   name: two-slaves-async-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4715d65445a4c3b8
+    gantry.rs/intent-hash: bae4e4a9ddf95d39
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: f8c221204eca14dd
+    gantry.rs/intent-hash: 2f60bf37fee213b8
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7ba1ed3fe0388792
+    gantry.rs/intent-hash: 571de85fc299e981
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 088152f7da6872f2
+    gantry.rs/intent-hash: 1dcbd5be22ac0995
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 088b22dfcaadbdc9
+    gantry.rs/intent-hash: e0ffef8593fd184c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
   name: two-slaves-async-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -224,20 +224,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 977f8059d550e9d1
+    gantry.rs/intent-hash: 269f5451f22fb08a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -263,20 +263,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e187db17899c7795
+    gantry.rs/intent-hash: f5c122b435cf49fa
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -302,20 +302,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5e6d0eda4c13701e
+    gantry.rs/intent-hash: 0c5786599da3e7bd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -341,20 +341,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4d0d5f2425f4e13a
+    gantry.rs/intent-hash: cc2f9e0dbf9f8fed
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -499,19 +499,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d757d5fc34352cc9
+    gantry.rs/intent-hash: 9fb17c60170033c2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv-775533dc
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -527,18 +527,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8e4523616f57308d
+    gantry.rs/intent-hash: e28b8c790086904a
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
   name: two-slaves-async-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -549,19 +549,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d1ff4b937b3ecf5c
+    gantry.rs/intent-hash: 47cd7b76fb451e1f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -586,20 +586,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6bc46c156c4f88e5
+    gantry.rs/intent-hash: 8f7b171d13afe680
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -648,20 +648,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3257a0caeefa5717
+    gantry.rs/intent-hash: 4da44c8a981680be
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -710,19 +710,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 64ce60132c2e64ba
+    gantry.rs/intent-hash: 440879b6c6d04f09
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -740,19 +740,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9840d5deabaf99a0
+    gantry.rs/intent-hash: c1f526cff1d67cfd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
   name: two-slaves-async-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -770,19 +770,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: c0787cf69fc5f5ca
+    gantry.rs/intent-hash: e0eef5ac019c6d7b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
   name: two-slaves-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -801,13 +801,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 8b169e667a461f74
+        gantry.rs/template-hash: 68ae017799e74138
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-async
         gantry.rs/component: namesrv
     spec:
@@ -852,7 +852,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1025,20 +1025,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4f8031ece4e3a121
+    gantry.rs/intent-hash: 4de3fae92a7ead6a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0-93e4a7ad
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1090,7 +1090,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 40c391cc6df7e4cc
+    gantry.rs/intent-hash: 058d1e93ce5fec03
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1098,14 +1098,14 @@ metadata:
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1116,21 +1116,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: a2afdefcb6f23871
+    gantry.rs/intent-hash: 6b60ca1d946edab2
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-async-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1152,13 +1152,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 4fca7d4d62f2edeb
+        gantry.rs/template-hash: 25ea614ffda9f557
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-async
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1214,7 +1214,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1428,20 +1428,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f93eb2db3b1adb0a
+    gantry.rs/intent-hash: 8a86aad684313bf1
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1-fbd36998
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1493,7 +1493,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 206cc64c72818b26
+    gantry.rs/intent-hash: 06b1bcf19d744e71
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1501,14 +1501,14 @@ metadata:
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1519,21 +1519,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: af9d642114de427b
+    gantry.rs/intent-hash: 3c8efbe2b912cca5
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-async-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1555,13 +1555,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ee9b2e2c52d2278b
+        gantry.rs/template-hash: 2187096473d59f7b
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-async
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -1617,7 +1617,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1741,18 +1741,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: f972ad9f95253fac
+    gantry.rs/intent-hash: 2802f75fccb1f29f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
   name: two-slaves-async-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

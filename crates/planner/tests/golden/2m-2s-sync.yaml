@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1ec0327fe7c457d1
+    gantry.rs/intent-hash: 7a4fe9cab0f77f60
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
   name: two-slaves-sync
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0f0d5c39a5e0efca
+    gantry.rs/intent-hash: dcd84c2f7f29481b
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
   name: two-slaves-sync-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ca3d336c1340390a
+    gantry.rs/intent-hash: 78470cdf1e7edbf3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 08031840bb472851
+    gantry.rs/intent-hash: 8ead4b16347b16b8
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7cfe6e7b8f955434
+    gantry.rs/intent-hash: 6c853237894f4875
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: efde45b1be0a6c2a
+    gantry.rs/intent-hash: 76a2539d7f7dab7b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6f1c6efba77e0795
+    gantry.rs/intent-hash: d74eb0b89ba40c0c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
   name: two-slaves-sync-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -224,20 +224,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c95838485a3ca9e9
+    gantry.rs/intent-hash: 58cd33d4e0641c24
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -263,20 +263,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 77befcadaf9acb17
+    gantry.rs/intent-hash: 8572ed1c19215d42
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -302,20 +302,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7d67a8c01c7fa130
+    gantry.rs/intent-hash: bab5e6d6c764378d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -341,20 +341,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1b86130cca845a8e
+    gantry.rs/intent-hash: 38b93664a82a388b
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -499,19 +499,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 10568dd3991b014d
+    gantry.rs/intent-hash: f698abf39d843d3c
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv-33b617dc
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -527,18 +527,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e518e46ddfa9a1f5
+    gantry.rs/intent-hash: cd6c3c525fcee934
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
   name: two-slaves-sync-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -549,19 +549,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: baa5c433a268ec06
+    gantry.rs/intent-hash: 4e9122d570cf689d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -586,20 +586,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: aca406973a64672f
+    gantry.rs/intent-hash: 3dcdf55cdd8f8300
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -648,20 +648,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 52bc28a9d0fce78d
+    gantry.rs/intent-hash: fc021f057db68082
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -710,19 +710,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: cf81dace8cedf41c
+    gantry.rs/intent-hash: 40f7cda30edc46db
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -740,19 +740,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: d4430e54950612ea
+    gantry.rs/intent-hash: fc04c03cb542f6b3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
   name: two-slaves-sync-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -770,19 +770,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f8aaaa1e8bf4ee5e
+    gantry.rs/intent-hash: 2f48008893c569a5
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
   name: two-slaves-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -801,13 +801,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 1916f9273f0107da
+        gantry.rs/template-hash: e3ac443fe9652272
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-sync
         gantry.rs/component: namesrv
     spec:
@@ -852,7 +852,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1025,20 +1025,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: be96bb556a7a3b57
+    gantry.rs/intent-hash: 363ad61b290a6c3e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0-26ba0391
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1090,7 +1090,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a48462e0c8f228e8
+    gantry.rs/intent-hash: 4e4b88b46d6647b1
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1098,14 +1098,14 @@ metadata:
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1116,21 +1116,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: cb13b1d21f787a1d
+    gantry.rs/intent-hash: 439fb79862ddf4f9
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-slaves-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1152,13 +1152,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 3894df8f7b02ff0c
+        gantry.rs/template-hash: 540d059d5ebb9ef0
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-sync
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1214,7 +1214,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1428,20 +1428,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 320e410a6a1b0423
+    gantry.rs/intent-hash: d94f2f323740bd2e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1-8ef528b6
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1493,7 +1493,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 75761ed22e2374f8
+    gantry.rs/intent-hash: 797ef9e46c8b0051
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1501,14 +1501,14 @@ metadata:
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1519,21 +1519,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1b81812f65f6fb62
+    gantry.rs/intent-hash: 867756a4ab1445e3
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-slaves-sync-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1555,13 +1555,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 14f67ea8dfcf5cd5
+        gantry.rs/template-hash: 68c5f18ba65ed0c1
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-slaves-sync
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -1617,7 +1617,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1741,18 +1741,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 2a61066e6c358080
+    gantry.rs/intent-hash: 97da47954317ec45
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
   name: two-slaves-sync-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: b17ebf26e9fe90f9
+    gantry.rs/intent-hash: fa2dd9b1e58b6986
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
   name: two-async
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 621cd41da26f1efc
+    gantry.rs/intent-hash: 6d18408b2074117f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
   name: two-async-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e6db77037ac1a048
+    gantry.rs/intent-hash: 718fdae9fb00244d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c4dccd1980ccb7f4
+    gantry.rs/intent-hash: acd167494eb25685
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a46a88e94016d9bc
+    gantry.rs/intent-hash: 465bf86b55bdb451
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: adc5971465f763c2
+    gantry.rs/intent-hash: 1d02a77f46039287
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3099956cdfeca0f6
+    gantry.rs/intent-hash: 2468fe978d376ec3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
   name: two-async-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -224,20 +224,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 21dcb2b6f7e73451
+    gantry.rs/intent-hash: fe9ce48f73b3db68
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-async-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -263,20 +263,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 324a7d8541dbe3c4
+    gantry.rs/intent-hash: ea2c5982a55c817d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-async-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -421,19 +421,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8036c0185a415c0d
+    gantry.rs/intent-hash: 1190b93fb55f3e8a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv-02ceb091
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -448,18 +448,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1c68bf774a38a133
+    gantry.rs/intent-hash: 4c9ac6c12512c99c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
   name: two-async-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -470,19 +470,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9a3ed98ffee3dc01
+    gantry.rs/intent-hash: 0e3101f6008b9ea6
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -507,20 +507,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: ba2a213c28c04327
+    gantry.rs/intent-hash: 3797e67a9d9bfaea
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-async-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -569,20 +569,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3fde49e9fcaa2b03
+    gantry.rs/intent-hash: 04c3581411042e76
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-async-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -631,19 +631,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: ae11df0d381683c7
+    gantry.rs/intent-hash: f7caf9df60b87550
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -661,19 +661,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 089eab4fafef4c15
+    gantry.rs/intent-hash: 7a7c9c25bb780838
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
   name: two-async-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -691,19 +691,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ab8e19566d0ebd39
+    gantry.rs/intent-hash: f058b19f15922b86
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
   name: two-async-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -722,13 +722,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 08cc8a1068b38ee4
+        gantry.rs/template-hash: cad9a4f49de1d028
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-async
         gantry.rs/component: namesrv
     spec:
@@ -773,7 +773,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -946,20 +946,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f85d2c60d9c14a8b
+    gantry.rs/intent-hash: f209078c39d0cc40
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-async-broker-0-d833b03b
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -991,7 +991,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 04e3ca630858dc61
+    gantry.rs/intent-hash: 6babc165d9d58202
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -999,14 +999,14 @@ metadata:
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-async-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1017,21 +1017,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: af6042bde41f0736
+    gantry.rs/intent-hash: a3779dd0a82121c9
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-async-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1053,13 +1053,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: f956e2acc02967bc
+        gantry.rs/template-hash: d94f1f00cba841f4
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-async
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1115,7 +1115,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1329,20 +1329,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7f4af9990ec843dc
+    gantry.rs/intent-hash: 406a184a814e964f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-async-broker-1-fee626ce
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1374,7 +1374,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2fdfa4356332589a
+    gantry.rs/intent-hash: a02ce979267e251d
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1382,14 +1382,14 @@ metadata:
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-async-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1400,21 +1400,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 11b3dcb33a65a841
+    gantry.rs/intent-hash: 6f9e762154cce99a
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-async-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1436,13 +1436,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 2a2091ff897aa5d6
+        gantry.rs/template-hash: e31890b0c8939c12
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-async
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -1498,7 +1498,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1622,18 +1622,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 84f53a81e06ce2fe
+    gantry.rs/intent-hash: 21a779dd6ea0c901
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-async
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
   name: two-async-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 30cc6711188e0aad
+    gantry.rs/intent-hash: 20e91f7a04e7931c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
   name: two-sync
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 999c4991cbc2b0de
+    gantry.rs/intent-hash: 03f8c43b6eae4c03
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
   name: two-sync-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3e88ae1617b6e153
+    gantry.rs/intent-hash: bdf7de154d76808a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 44f4c941d5cfdac6
+    gantry.rs/intent-hash: 8675680ce1e2039f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: b57839b1e66d1e64
+    gantry.rs/intent-hash: 2448fda336b85737
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ae901af83b65cdac
+    gantry.rs/intent-hash: 90e108646d37107b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: f4676eeb9afd13d4
+    gantry.rs/intent-hash: e2e2cb500b73bfbd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
   name: two-sync-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -224,20 +224,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 79af6de2c72a9ab5
+    gantry.rs/intent-hash: fa5f6c06a7088d56
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-sync-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -263,20 +263,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5ac2c8225145e14a
+    gantry.rs/intent-hash: 3135e93431d363f9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-sync-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -421,19 +421,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: dbc094463028f86e
+    gantry.rs/intent-hash: 5449444afd17f9eb
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv-e1549266
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -448,18 +448,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 48923ed35c2a59c1
+    gantry.rs/intent-hash: 656440b7e18a0714
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
   name: two-sync-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -470,19 +470,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 03ea19d4892f4e45
+    gantry.rs/intent-hash: aac60a87f4c125c2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -507,20 +507,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: c98a5f47ce16f9bf
+    gantry.rs/intent-hash: b8ee942e072b1fb8
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -569,20 +569,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: a8c6014099d7ed37
+    gantry.rs/intent-hash: fbcc7bfbc2e19d58
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-sync-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -631,19 +631,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: e9e0d8292a3c892b
+    gantry.rs/intent-hash: b667464a132ed9f0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -661,19 +661,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9bbf2df3075a577d
+    gantry.rs/intent-hash: 50e2720da01497f0
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
   name: two-sync-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -691,19 +691,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7c396a2731df7a58
+    gantry.rs/intent-hash: bc82b3556e993d3c
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
   name: two-sync-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -722,13 +722,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: ed4c171e09f94cee
+        gantry.rs/template-hash: 20d928cb5cabd382
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-sync
         gantry.rs/component: namesrv
     spec:
@@ -773,7 +773,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -946,20 +946,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: fc5e2582c7359417
+    gantry.rs/intent-hash: 78a39b0fa76b9a8a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-sync-broker-0-a982a96d
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -991,7 +991,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2b5ab3440c2d3ec6
+    gantry.rs/intent-hash: 10105beaf33058ef
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -999,14 +999,14 @@ metadata:
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-sync-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1017,21 +1017,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5c91c8489bcb679d
+    gantry.rs/intent-hash: 50d8d4d8038dc52d
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: two-sync-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1053,13 +1053,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d5fd1671e074ad31
+        gantry.rs/template-hash: 064fcd56a79bd421
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-sync
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1115,7 +1115,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1329,20 +1329,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4cf880f7160d7b9c
+    gantry.rs/intent-hash: 92d65859d624806d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-sync-broker-1-88f9d749
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1374,7 +1374,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9a2613151e5cfe79
+    gantry.rs/intent-hash: 64463b56bf09cb40
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1382,14 +1382,14 @@ metadata:
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-sync-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1400,21 +1400,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 474a7e30c38681ee
+    gantry.rs/intent-hash: f0e7bcb17aac5a71
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: two-sync-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1436,13 +1436,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 33c60c7d6a8d2a41
+        gantry.rs/template-hash: fc79d4badd1962e9
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: two-sync
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -1498,7 +1498,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1622,18 +1622,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 04951311cff33696
+    gantry.rs/intent-hash: 513f0e7d3ae2c7db
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-sync
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
   name: two-sync-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 169c6d80171c5109
+    gantry.rs/intent-hash: 69898fd35b5f923c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: c7c97ed6d9a6af48
+    gantry.rs/intent-hash: 77b6238f1bf0346d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a13a6b14904f7708
+    gantry.rs/intent-hash: 72c041e9d0e693f1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: faf6f6053bbbe9df
+    gantry.rs/intent-hash: 0a19f40c38604f82
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e57340a7f351347c
+    gantry.rs/intent-hash: 2c9ac48a5e11acbb
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 35ec5f2158cc3d1c
+    gantry.rs/intent-hash: 30b1f9ffd69237af
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5b44ceb34ccfa68
+    gantry.rs/intent-hash: 926f74a2b8e4797b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -219,19 +219,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2f6e1a451e6c5ee3
+    gantry.rs/intent-hash: 4a405e15e180c6da
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
   name: orders-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -258,20 +258,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 003b1dd1827030e7
+    gantry.rs/intent-hash: 3913b31a5616d7e0
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -297,20 +297,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 64a9e9f9e4fce11b
+    gantry.rs/intent-hash: 06060732bba93f90
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -336,20 +336,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a7e46306c3a1a2af
+    gantry.rs/intent-hash: 0e0fa4c87d586234
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -494,19 +494,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 68aa5e3f5c52a770
+    gantry.rs/intent-hash: c1e9f50c41f0f245
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-488dc3d0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -522,18 +522,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1cfcca6da3f75da8
+    gantry.rs/intent-hash: a622dc0c7ee712d1
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -544,19 +544,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3f9ecc31068addba
+    gantry.rs/intent-hash: 759c97bdb0fd8de9
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -581,19 +581,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 91736ae43f881099
+    gantry.rs/intent-hash: 44211c1d81917168
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -628,20 +628,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0d0082588681142f
+    gantry.rs/intent-hash: 76033556af674ca4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -690,19 +690,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 352c723bf1313c88
+    gantry.rs/intent-hash: c5ae2115b490627f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -720,19 +720,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 28cfacfc0ec6763d
+    gantry.rs/intent-hash: 0e6dce0091f6bb46
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -750,20 +750,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: a4a8bcf973723231
+    gantry.rs/intent-hash: d2df6b94af09b356
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -782,19 +782,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 359c285145400dcd
+    gantry.rs/intent-hash: 994dc497d7b57d39
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -813,13 +813,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 1626f859abf3ffcd
+        gantry.rs/template-hash: c71181fc5521a43d
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: namesrv
     spec:
@@ -864,7 +864,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -946,19 +946,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 99c7e2b16abbccc4
+    gantry.rs/intent-hash: 6c0c59455f573a79
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1048,19 +1048,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6989ec36cb714d65
+    gantry.rs/intent-hash: c1c387f2574a7678
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-a2be5a65
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1105,19 +1105,19 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4ca3c582839f9a2e
+    gantry.rs/intent-hash: 26bdd5eaaf35fbcb
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1128,20 +1128,20 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 36faf2198b3f055d
+    gantry.rs/intent-hash: 519f3c669ef739b8
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1162,13 +1162,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: e94ac69f5f0ab323
+        gantry.rs/template-hash: 3223d1880c79f443
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: controller
     spec:
@@ -1215,7 +1215,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-controller:0.3.0
+        image: gantry-controller:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1419,20 +1419,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 502b2e715d0930f7
+    gantry.rs/intent-hash: 24d6607aa3325496
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-2a5b0ee2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1531,7 +1531,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b38b4b78cfbb0df6
+    gantry.rs/intent-hash: a6df80aadb8c9c9b
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1539,14 +1539,14 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1557,21 +1557,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 82183f94242671e1
+    gantry.rs/intent-hash: c6feb6ed2d592cb5
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1595,13 +1595,13 @@ spec:
       annotations:
         gantry.rs/archive-secrets: 3be36f67
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: c768aa3993b98bb3
+        gantry.rs/template-hash: 7ca904dcb3fe2bfb
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1657,7 +1657,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1792,18 +1792,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9cc1fe97715515b4
+    gantry.rs/intent-hash: b89fb57693c4b457
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1822,18 +1822,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7c9fec5e757eabe0
+    gantry.rs/intent-hash: 6478069c732fcb77
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2434,18 +2434,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 75e183d69542e8e0
+    gantry.rs/intent-hash: e71484ff33aed415
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: e8c092d5fcb041dd
+    gantry.rs/intent-hash: ea8eb239fcfdf11c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 471ff3a238759c88
+    gantry.rs/intent-hash: c7f198b3cecdccc1
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ab47ae543cf75fb0
+    gantry.rs/intent-hash: 0a9c4557373dadf1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -87,19 +87,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 86cb90f23c1a475b
+    gantry.rs/intent-hash: c8375909632d2252
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -125,19 +125,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ec16d817638e5afa
+    gantry.rs/intent-hash: dc412f90a48bc9e1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -163,19 +163,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6037bacfe069b814
+    gantry.rs/intent-hash: b4a01e3df66a9025
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-0-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -198,19 +198,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ccac791d74797c3d
+    gantry.rs/intent-hash: 1869b18fa3e22c0c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
   name: edge-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -237,20 +237,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 371f4a46d968cb4f
+    gantry.rs/intent-hash: c6b2aadc64e4df2c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -276,20 +276,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7c55942285976620
+    gantry.rs/intent-hash: 357db8efb6635525
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0-0-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -316,18 +316,18 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   annotations:
-    gantry.rs/intent-hash: 72dbadfd36e8d62e
+    gantry.rs/intent-hash: 0107cba50461460d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge-tls
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -501,19 +501,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5f25cbe9c4a50139
+    gantry.rs/intent-hash: 2939e6b878b27b3c
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv-b84a650f
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -529,18 +529,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5062a63ccfdda0ca
+    gantry.rs/intent-hash: e0b1a693bdedf1af
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -551,19 +551,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1ca3406044768f18
+    gantry.rs/intent-hash: e46525eda2c46211
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -591,20 +591,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0b3f98805158b65f
+    gantry.rs/intent-hash: 79b96426e59e9008
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -653,19 +653,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 105d52f4740616d0
+    gantry.rs/intent-hash: 684118b0110bff12
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: namesrv
   name: edge-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -684,13 +684,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 2864be62527913b8
+        gantry.rs/template-hash: 82784936a832aa20
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: edge
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: edge
         gantry.rs/component: namesrv
     spec:
@@ -735,7 +735,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -911,20 +911,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c29ededad911b3b9
+    gantry.rs/intent-hash: 3378c3b7a1254f08
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0-0a25ea46
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -956,7 +956,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 41773ebb6a8623c6
+    gantry.rs/intent-hash: 3ee7aa00f8147173
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -964,14 +964,14 @@ metadata:
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -982,21 +982,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 79718510bf263139
+    gantry.rs/intent-hash: cd4926a9ea7a7f32
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: edge-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1018,13 +1018,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ee5cdb4593f875f8
+        gantry.rs/template-hash: ba8ef7824cebcfe0
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: edge
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: edge
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1080,7 +1080,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1203,18 +1203,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: ad84bb2a653ae29c
+    gantry.rs/intent-hash: fbd458668530fb37
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1571,18 +1571,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{\"external\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"edge-tls\",\"names\":[],\"trusted\":\"edge-tls\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"\"},\"superUser\":\"\",\"switching\":false}"
-    gantry.rs/intent-hash: 9008acf528ec145b
+    gantry.rs/intent-hash: 6815c6b4cb981b1e
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: edge
   name: edge-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 603c4128dee53ac1
+    gantry.rs/intent-hash: 18cb6c49456546e8
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
   name: failover
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4dc4c4ec54de06f2
+    gantry.rs/intent-hash: 9d7be86d838a0257
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
   name: failover-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 601fc5aa8bbe7cd3
+    gantry.rs/intent-hash: c0bac7f776295e7e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1a55c9d4685781b6
+    gantry.rs/intent-hash: 13e58efce01642e3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4b69c3bbe6f00220
+    gantry.rs/intent-hash: f771691a11a9c14b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: d16998e2c1cfe65c
+    gantry.rs/intent-hash: 2c690bef763883cb
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 90f067d8593744c0
+    gantry.rs/intent-hash: 9e5550906fd96c09
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
   name: failover-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -224,20 +224,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0f70cff3a03acb4d
+    gantry.rs/intent-hash: d7a234a5e08f601e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -263,20 +263,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0fa28f97ca2731cd
+    gantry.rs/intent-hash: 47d715a89d20c4f2
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -302,20 +302,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fc435bdb68ebb669
+    gantry.rs/intent-hash: 59398fd0f3023dfe
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -341,20 +341,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3e5263948a337206
+    gantry.rs/intent-hash: 62c71080732af175
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -380,20 +380,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c0e4028f44f016d6
+    gantry.rs/intent-hash: c44d88b936ac4921
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -419,20 +419,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c14537cfc0ca3372
+    gantry.rs/intent-hash: ea8ca2c0f3ac174d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -577,19 +577,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0aa9a6b9375b0e07
+    gantry.rs/intent-hash: f7b94e3e20c7487e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv-3e9147db
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -604,18 +604,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 27123e6b311eacfd
+    gantry.rs/intent-hash: 507717202841d0d8
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
   name: failover-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -626,19 +626,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 57f3fbaf9026fc59
+    gantry.rs/intent-hash: 617baadeaf4a4cda
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -663,19 +663,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: b28d2d61619d22ec
+    gantry.rs/intent-hash: 2c81c8d89be473c9
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -710,20 +710,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d2137479790d2acf
+    gantry.rs/intent-hash: f09270f9bfc27a2c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -772,20 +772,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4af3d550a86c2a6b
+    gantry.rs/intent-hash: e132731bcdc58860
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -834,19 +834,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 781c93f4c5145753
+    gantry.rs/intent-hash: fd5bece00eb545cc
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -864,19 +864,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: e51242306d183dac
+    gantry.rs/intent-hash: 0e3f69fa4bc3973f
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -894,20 +894,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 19155e9bb3856444
+    gantry.rs/intent-hash: 58c7d3faaac65fb3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -926,20 +926,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: d3fcc62ced1277cd
+    gantry.rs/intent-hash: 5f4bf1a550f50a6a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -958,19 +958,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 72937927dcda8558
+    gantry.rs/intent-hash: 50d88d00a7b40a7b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
   name: failover-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -989,13 +989,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 04e86de3bb5265d3
+        gantry.rs/template-hash: a1585f2e2c1e1d27
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: failover
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: failover
         gantry.rs/component: namesrv
     spec:
@@ -1040,7 +1040,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1122,19 +1122,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2158dd47e3d02061
+    gantry.rs/intent-hash: da3889cb97c8c1ec
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1224,19 +1224,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 01e24566d12a9c21
+    gantry.rs/intent-hash: b9c687a9d9c81550
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller-7fc21d17
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1281,19 +1281,19 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6a79dc6f061aaf08
+    gantry.rs/intent-hash: 995ff9313f0eb1b9
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1304,20 +1304,20 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ec8d4078f85de243
+    gantry.rs/intent-hash: 9b28660a246545c9
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
   name: failover-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1338,13 +1338,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 51f686bac24413c2
+        gantry.rs/template-hash: 3f5c70af63090906
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: failover
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: failover
         gantry.rs/component: controller
     spec:
@@ -1391,7 +1391,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-controller:0.3.0
+        image: gantry-controller:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1595,20 +1595,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e82b0c145527be28
+    gantry.rs/intent-hash: e6d54f6c06f0817d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0-bb6716a6
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1677,7 +1677,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 96ce7ce4c0b2d3ed
+    gantry.rs/intent-hash: 49e2059d5e291558
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1685,14 +1685,14 @@ metadata:
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1703,21 +1703,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 385e8d2d97b984fe
+    gantry.rs/intent-hash: e12908a13d079ab4
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: failover-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1740,13 +1740,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: df5996fcccec6727
+        gantry.rs/template-hash: c0a3017b7b2389d7
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: failover
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1802,7 +1802,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2017,20 +2017,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5bfd8a7d8c1ca7f3
+    gantry.rs/intent-hash: adfb95ec618329be
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1-d40192bf
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2099,7 +2099,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 69bfd3a9f238e5aa
+    gantry.rs/intent-hash: afab39f66cb4b177
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2107,14 +2107,14 @@ metadata:
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2125,21 +2125,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3621e20a13edd47b
+    gantry.rs/intent-hash: 3f6a450459dccba0
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: failover-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2162,13 +2162,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 8d6dbe763473813b
+        gantry.rs/template-hash: 33fa29363f239913
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: failover
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -2224,7 +2224,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2348,18 +2348,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 78d909ce11dad072
+    gantry.rs/intent-hash: 2641862149878a6f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: failover
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: failover
   name: failover-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

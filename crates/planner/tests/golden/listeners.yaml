@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: e6b610c33dc81819
+    gantry.rs/intent-hash: 87f336e3debd0d16
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
   name: in-and-out
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 19923ddec24a1797
+    gantry.rs/intent-hash: db7329d729d0b4f4
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
   name: in-and-out-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: b0c4d011d5f4f5ea
+    gantry.rs/intent-hash: 0bfb12183fd8142f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -87,19 +87,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1daae6ea8cc304b4
+    gantry.rs/intent-hash: ef18f0404bc5e749
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -125,19 +125,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d77e7d0bb1a1d0c
+    gantry.rs/intent-hash: c328205bf63a7033
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -163,19 +163,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 02becec32eda7e67
+    gantry.rs/intent-hash: d6b78feeffab9ab4
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-0-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -198,19 +198,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 592c7551212c9258
+    gantry.rs/intent-hash: 4e78fed90580a9eb
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -236,19 +236,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a7f6930eb11785af
+    gantry.rs/intent-hash: 08a5038c9364d908
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-1-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -271,19 +271,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fe01e21237ab037d
+    gantry.rs/intent-hash: d419519b80761c80
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
   name: in-and-out-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -310,20 +310,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9aa44050c0fa2ef1
+    gantry.rs/intent-hash: 3afcfc2ba40f056a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -349,20 +349,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: f753886f341f6be1
+    gantry.rs/intent-hash: 91ca3d27d03d2c1e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-0-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -385,20 +385,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6eead5939efcfb15
+    gantry.rs/intent-hash: b509bd8aad8fc95a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -424,20 +424,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 83551c760ddca285
+    gantry.rs/intent-hash: e09b55830b66c646
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-1-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -460,20 +460,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7b550a82b3ec0886
+    gantry.rs/intent-hash: c2e2afecd4bbe045
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -499,20 +499,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 37974eeb3b9ef814
+    gantry.rs/intent-hash: c28f53b1b76f8783
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-0-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -535,20 +535,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d6492fac168d182
+    gantry.rs/intent-hash: 0ad0250a64b59495
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -574,20 +574,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: beca6add479d7d80
+    gantry.rs/intent-hash: 192b54f0936c6cfb
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-1-external
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -738,19 +738,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8838f6de65d78dbd
+    gantry.rs/intent-hash: 63ced1312258469a
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv-dd77441b
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -766,18 +766,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 53b18cb2aa2677dd
+    gantry.rs/intent-hash: 47f48dea9b999afe
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
   name: in-and-out-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -788,19 +788,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8ffa9d424be83c82
+    gantry.rs/intent-hash: e75e2323002702a7
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -861,20 +861,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 74c01621fcc2fcce
+    gantry.rs/intent-hash: 0249779936cd191d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -937,20 +937,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: efca44fad3eb8558
+    gantry.rs/intent-hash: 82d6ee31352a466b
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1013,19 +1013,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2cbd7a4302a59bb7
+    gantry.rs/intent-hash: 7bbaa0bce6abd1b0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1043,19 +1043,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: d60c7a8680075f09
+    gantry.rs/intent-hash: d5806472c0b3f9d0
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
   name: in-and-out-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1073,19 +1073,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 80798b77329400d0
+    gantry.rs/intent-hash: 295a386b406299f8
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
   name: in-and-out-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1104,13 +1104,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 7c373504df0a79e5
+        gantry.rs/template-hash: da8e04686ed735c1
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: in-and-out
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: in-and-out
         gantry.rs/component: namesrv
     spec:
@@ -1155,7 +1155,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1331,20 +1331,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5d229e1a4cfd006b
+    gantry.rs/intent-hash: 7bd18c5dc4724790
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-990cd821
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1396,7 +1396,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8dae1ee74010c2f7
+    gantry.rs/intent-hash: f74fcdedb793ee28
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1404,14 +1404,14 @@ metadata:
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1422,21 +1422,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 425b4817a9945417
+    gantry.rs/intent-hash: ca1f676495f93cec
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: in-and-out-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1458,13 +1458,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d5af07cb8061b8d7
+        gantry.rs/template-hash: 8a7b9fb5c61c8ca3
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: in-and-out
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1520,7 +1520,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1734,20 +1734,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ba76e2fd08a0a2ce
+    gantry.rs/intent-hash: d5d87b2b4d65ffbd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-64caf8f5
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1799,7 +1799,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 932bba85520b761f
+    gantry.rs/intent-hash: e3fb9d9cab392e54
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1807,14 +1807,14 @@ metadata:
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1825,21 +1825,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9fe4edc0c12ff7c5
+    gantry.rs/intent-hash: cd2d5ab5fde45380
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: in-and-out-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1861,13 +1861,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 0f06de3ec5353d8d
+        gantry.rs/template-hash: 2320d3fbe9d3dc55
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: in-and-out
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -1923,7 +1923,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2047,18 +2047,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 5e9d14c9fad0c233
+    gantry.rs/intent-hash: 540582438224bbec
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: in-and-out
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
   name: in-and-out-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

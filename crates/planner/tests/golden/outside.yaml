@@ -2,18 +2,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6a1a88a11eabd5be
+    gantry.rs/intent-hash: be620c441150b005
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
   name: outside-internal
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,19 +25,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a49bef6fc35bac82
+    gantry.rs/intent-hash: 326be0a2abc9670d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-hl
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -72,19 +72,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4d3f83035aea390d
+    gantry.rs/intent-hash: 7c20d30cda1ac7d6
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -118,19 +118,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 37c86f62e0ec7745
+    gantry.rs/intent-hash: 98112a987767f20e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -164,19 +164,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 30a225fa932d4a8f
+    gantry.rs/intent-hash: c2017f4f7368edb2
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-node
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -200,19 +200,19 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-namesrv-0.mq.example.com
-    gantry.rs/intent-hash: 4924fa3ec623359e
+    gantry.rs/intent-hash: 9ffc8dfbecd6c1d3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-balancer
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -238,19 +238,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 597a3cabcc0ace07
+    gantry.rs/intent-hash: e476e4d641dbdc62
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-0-named
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -272,19 +272,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1f9852d725f2634c
+    gantry.rs/intent-hash: 5a5c8f0b96937ea5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
   name: outside-broker-hl
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -311,20 +311,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: df57818884677d4f
+    gantry.rs/intent-hash: 60b752b4718b632a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-0
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -350,20 +350,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8ac186df37eeae2a
+    gantry.rs/intent-hash: a35e996b87e14d8d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-0-node
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -388,20 +388,20 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-0.mq.example.com
-    gantry.rs/intent-hash: e3fdc6bfff43c792
+    gantry.rs/intent-hash: 6a4f98ff23fe692b
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-0-balancer
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -431,20 +431,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ee9221150a4d640a
+    gantry.rs/intent-hash: efda4200ab439323
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-0-named
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -470,20 +470,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5273d446b1c8adc9
+    gantry.rs/intent-hash: 5124ed6c05b737bc
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-1
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -509,20 +509,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 36d0527b8f2b1e17
+    gantry.rs/intent-hash: f14417c73d85563c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-1-node
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -547,20 +547,20 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-1.mq.example.com
-    gantry.rs/intent-hash: f0f44d3fa66badcf
+    gantry.rs/intent-hash: 6126bdbf87350686
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-1-balancer
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -590,20 +590,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5cedc063933a1e24
+    gantry.rs/intent-hash: 73d71e93b05c5c75
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-1-named
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -629,20 +629,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 10e18d46b0bbe78e
+    gantry.rs/intent-hash: 9fb68a4a2c9a91e5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-master
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -796,19 +796,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2c4571427d448b8a
+    gantry.rs/intent-hash: 6f5bbbde676d5121
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv-9f30b7e1
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -826,18 +826,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5f8487066f87cb34
+    gantry.rs/intent-hash: ba785504e3c120cb
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
   name: outside-client
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -848,19 +848,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e5ec7d1b35b0671
+    gantry.rs/intent-hash: ea6765f94565edae
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -963,20 +963,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: dd0140c1884e7850
+    gantry.rs/intent-hash: 088b3b2d28b459b7
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1045,19 +1045,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 050fa6537c3adbab
+    gantry.rs/intent-hash: 0f8f1db4f71a67a6
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
   name: outside-broker
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1075,19 +1075,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0edae0815bdff721
+    gantry.rs/intent-hash: 5454aa4711ed95f5
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
   name: outside-namesrv
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1106,13 +1106,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 78d2094d83a87594
+        gantry.rs/template-hash: 2376a1a581600d2c
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: outside
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: 0.3.0_build.7
+        app.kubernetes.io/version: 1.0.0_build.7
         gantry.rs/cluster: outside
         gantry.rs/component: namesrv
     spec:
@@ -1157,7 +1157,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: registry.example.com/mq/gantry-namesrv:0.3.0_build.7
+        image: registry.example.com/mq/gantry-namesrv:1.0.0_build.7
         imagePullPolicy: Always
         livenessProbe:
           failureThreshold: 3
@@ -1346,20 +1346,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3d8c8755e742bfe4
+    gantry.rs/intent-hash: f1a28915281f80db
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-7103ea31
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1413,7 +1413,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 91876fdcbc6699a2
+    gantry.rs/intent-hash: 64cac08d4a1ea571
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1421,14 +1421,14 @@ metadata:
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0-live
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1439,21 +1439,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2e6f5d08367c16f6
+    gantry.rs/intent-hash: 911e527b3104cf89
     gantry.rs/requested: "{\"attributesClass\":\"gold\",\"size\":\"50Gi\",\"storageClass\":\"fast\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: outside-broker-0
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1475,14 +1475,14 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 670ce5698b6cda19
+        gantry.rs/template-hash: 4fce444d6209516d
         team: mq
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: outside
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: 0.3.0_build.7
+        app.kubernetes.io/version: 1.0.0_build.7
         gantry.rs/cluster: outside
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1547,7 +1547,7 @@ spec:
               fieldPath: spec.nodeName
         - name: TZ
           value: UTC
-        image: registry.example.com/mq/gantry-broker:0.3.0_build.7
+        image: registry.example.com/mq/gantry-broker:1.0.0_build.7
         imagePullPolicy: Always
         livenessProbe:
           failureThreshold: 3
@@ -1686,19 +1686,19 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6ee9a13c63cb2fb7
+    gantry.rs/intent-hash: cc0eb48d18af1974
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
     release: prometheus
   name: outside
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1717,18 +1717,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: e25271bce088f2bd
+    gantry.rs/intent-hash: 53d8af74b5b4e506
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
   name: outside
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2037,18 +2037,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: cf79aefe593b1fe6
+    gantry.rs/intent-hash: 786d395281ac4825
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: 0.3.0_build.7
+    app.kubernetes.io/version: 1.0.0_build.7
     gantry.rs/cluster: outside
   name: outside-access
   namespace: messaging
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 169c6d80171c5109
+    gantry.rs/intent-hash: 69898fd35b5f923c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: c7c97ed6d9a6af48
+    gantry.rs/intent-hash: 77b6238f1bf0346d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a13a6b14904f7708
+    gantry.rs/intent-hash: 72c041e9d0e693f1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: faf6f6053bbbe9df
+    gantry.rs/intent-hash: 0a19f40c38604f82
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e57340a7f351347c
+    gantry.rs/intent-hash: 2c9ac48a5e11acbb
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 35ec5f2158cc3d1c
+    gantry.rs/intent-hash: 30b1f9ffd69237af
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5b44ceb34ccfa68
+    gantry.rs/intent-hash: 926f74a2b8e4797b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -219,19 +219,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2f6e1a451e6c5ee3
+    gantry.rs/intent-hash: 4a405e15e180c6da
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
   name: orders-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -258,20 +258,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7da0032f532a6caa
+    gantry.rs/intent-hash: 15604c03750e87e5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -297,20 +297,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3de9a4e4bc49175e
+    gantry.rs/intent-hash: 4c91a858c1885bc5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -336,20 +336,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c06957adc877c63a
+    gantry.rs/intent-hash: 7814651bf606f121
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -375,20 +375,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 220c4d669f4e3f49
+    gantry.rs/intent-hash: 9b569cb12f4f058e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -414,20 +414,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ba3c90591de08a35
+    gantry.rs/intent-hash: 9ed58909bb52231e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -453,20 +453,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ffe1c200435cc231
+    gantry.rs/intent-hash: 53abc8adf0f0aa7a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -492,20 +492,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: dc0ec05477235f64
+    gantry.rs/intent-hash: 0401b25e604648f3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -531,20 +531,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e4ae2bced084140
+    gantry.rs/intent-hash: 63ce7626278b2ebb
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -570,20 +570,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2108a80fe36cefdc
+    gantry.rs/intent-hash: 62013b16cb751c27
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -728,19 +728,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 68aa5e3f5c52a770
+    gantry.rs/intent-hash: c1e9f50c41f0f245
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv-488dc3d0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -756,18 +756,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1cfcca6da3f75da8
+    gantry.rs/intent-hash: a622dc0c7ee712d1
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -778,19 +778,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3f9ecc31068addba
+    gantry.rs/intent-hash: 759c97bdb0fd8de9
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -815,19 +815,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 91736ae43f881099
+    gantry.rs/intent-hash: 44211c1d81917168
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -862,20 +862,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: b89137c5ed7c99ba
+    gantry.rs/intent-hash: 0b24a7cf508a2cdd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -932,20 +932,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5af301c4229bea6
+    gantry.rs/intent-hash: c8e806ca5baea399
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1002,20 +1002,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 590df892fe1df576
+    gantry.rs/intent-hash: 81fb5ca5ccdb8c8d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1072,19 +1072,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: b76f2f5e77d46e46
+    gantry.rs/intent-hash: 8c61355f93372aad
   labels:
     app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: relay
   name: orders-relay
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1108,19 +1108,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 352c723bf1313c88
+    gantry.rs/intent-hash: c5ae2115b490627f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1138,19 +1138,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 28cfacfc0ec6763d
+    gantry.rs/intent-hash: 0e6dce0091f6bb46
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1168,20 +1168,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: a4a8bcf973723231
+    gantry.rs/intent-hash: d2df6b94af09b356
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1200,20 +1200,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1ee8724e9fc1b004
+    gantry.rs/intent-hash: 16ef43f884c151fb
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1232,20 +1232,20 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6b606ba53eb0494f
+    gantry.rs/intent-hash: ce7ce72a4c0e8e84
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1264,19 +1264,19 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: e03845f2bddc55a2
+    gantry.rs/intent-hash: 709fdd7450737ec7
   labels:
     app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: relay
   name: orders-relay
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1292,13 +1292,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/relayed-groups: "32"
-        gantry.rs/template-hash: 50ebb3d9f0813208
+        gantry.rs/template-hash: 1271e8ff962598a4
       labels:
         app.kubernetes.io/component: relay
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: relay
     spec:
@@ -1338,7 +1338,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1409,19 +1409,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 881dfa7ae0dc832a
+    gantry.rs/intent-hash: 2a97473b8b19718b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
   name: orders-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1440,13 +1440,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: df43a0eb82de70e7
+        gantry.rs/template-hash: aee939e0e47dc69f
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: namesrv
     spec:
@@ -1489,7 +1489,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1578,19 +1578,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 99c7e2b16abbccc4
+    gantry.rs/intent-hash: 6c0c59455f573a79
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1680,19 +1680,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6989ec36cb714d65
+    gantry.rs/intent-hash: c1c387f2574a7678
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-a2be5a65
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1737,19 +1737,19 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4ca3c582839f9a2e
+    gantry.rs/intent-hash: 26bdd5eaaf35fbcb
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1760,20 +1760,20 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: b5e25cec9f505ae4
+    gantry.rs/intent-hash: ca17e641d24c7fd8
     gantry.rs/requested: "{\"size\":\"20Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
   name: orders-controller
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1794,13 +1794,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 87be40ef80ccdd93
+        gantry.rs/template-hash: 78c55a3a671ae41b
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: controller
     spec:
@@ -1845,7 +1845,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-controller:0.3.0
+        image: gantry-controller:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2062,20 +2062,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 623b55b04c1922e8
+    gantry.rs/intent-hash: 3075c6741eeaf901
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-1552de97
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2147,7 +2147,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c705a24d0d8b46d1
+    gantry.rs/intent-hash: 8e2879cf5e473710
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2155,14 +2155,14 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2173,21 +2173,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4145ce9fd1a90cc1
+    gantry.rs/intent-hash: 249f99d41cb82c56
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: orders-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2210,13 +2210,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 4de4661130ba2cab
+        gantry.rs/template-hash: 6bf6bfdf51df7e67
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -2271,7 +2271,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2506,20 +2506,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b872b2954b194be5
+    gantry.rs/intent-hash: dc75b3bc73384420
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1-c452578e
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2591,7 +2591,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5a09a26ebf4f845d
+    gantry.rs/intent-hash: a1dddbf26300be70
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2599,14 +2599,14 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2617,21 +2617,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 965a6904d5957fb4
+    gantry.rs/intent-hash: 745c50e0c91e740d
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
   name: orders-broker-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2654,13 +2654,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 060480f2a420814b
+        gantry.rs/template-hash: a3e1cbce25840017
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: broker
         gantry.rs/group: "1"
@@ -2715,7 +2715,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2950,20 +2950,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 552ce2e5d37379ae
+    gantry.rs/intent-hash: e11a762c8d021287
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2-13d82d46
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3035,7 +3035,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 893cbd42c44b9cf0
+    gantry.rs/intent-hash: e594c1509b94f6a5
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -3043,14 +3043,14 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3061,21 +3061,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9db105f815eecd38
+    gantry.rs/intent-hash: 0bb0c1fea453e0d7
     gantry.rs/requested: "{\"size\":\"500Gi\",\"storageClass\":\"fast-ssd\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
   name: orders-broker-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3098,13 +3098,13 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 9c2b2cc14ce1f743
+        gantry.rs/template-hash: 82ca0b618c008a7f
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: orders
         gantry.rs/component: broker
         gantry.rs/group: "2"
@@ -3159,7 +3159,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -3297,18 +3297,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9cc1fe97715515b4
+    gantry.rs/intent-hash: b89fb57693c4b457
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3327,18 +3327,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0a1dce7996b256e4
+    gantry.rs/intent-hash: ec39ab937f980d07
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3776,19 +3776,19 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 42a67a256867746a
+    gantry.rs/intent-hash: 89fb0b7d098c6e43
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
     grafana_dashboard: "1"
   name: orders-dashboards
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3800,18 +3800,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "2048976000"
-    gantry.rs/intent-hash: 82dc57e1cf315971
+    gantry.rs/intent-hash: 511cc60dc2bed354
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-ca
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3824,18 +3824,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "2048976000"
-    gantry.rs/intent-hash: a26f9c61a51a68a0
+    gantry.rs/intent-hash: 5ad0d84a71449e85
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-members-ca
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -3848,18 +3848,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.orders-broker-hl.default.svc.cluster.local\",\"*.orders-controller-hl.default.svc.cluster.local\",\"*.orders-namesrv-hl.default.svc.cluster.local\",\"10.96.108.215\",\"10.96.108.216\",\"10.96.108.217\",\"10.96.12.212\",\"10.96.169.119\",\"10.96.169.120\",\"10.96.169.121\",\"10.96.173.80\",\"10.96.173.81\",\"10.96.173.82\",\"10.96.177.41\",\"10.96.177.42\",\"10.96.177.43\",\"127.0.0.1\",\"localhost\",\"orders-namesrv\",\"orders-namesrv-0\",\"orders-namesrv-0.default\",\"orders-namesrv-0.default.svc\",\"orders-namesrv-0.default.svc.cluster.local\",\"orders-namesrv-1\",\"orders-namesrv-1.default\",\"orders-namesrv-1.default.svc\",\"orders-namesrv-1.default.svc.cluster.local\",\"orders-namesrv-2\",\"orders-namesrv-2.default\",\"orders-namesrv-2.default.svc\",\"orders-namesrv-2.default.svc.cluster.local\",\"orders-namesrv.default\",\"orders-namesrv.default.svc\",\"orders-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":\"\",\"switching\":false}"
-    gantry.rs/intent-hash: 8626654bfcec8f1d
+    gantry.rs/intent-hash: 9edf10f853a5133c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: orders
   name: orders-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 567598d5691e02d5
+    gantry.rs/intent-hash: 1cb716633257f23e
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
   name: quickstart
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9acd5eb0931165dd
+    gantry.rs/intent-hash: 02f9dde9de9f03fa
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
   name: quickstart-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8825974ac4b5b3b9
+    gantry.rs/intent-hash: a6bb00bbe4a5b838
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 65b5bb5108aa5b89
+    gantry.rs/intent-hash: dc81cb43c9c90858
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: ca0190257e7d517a
+    gantry.rs/intent-hash: b63745f0b20fb3cd
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0b583afbcc9ed770
+    gantry.rs/intent-hash: a9515746efba7c31
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
   name: quickstart-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -190,20 +190,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4a319aaec709e207
+    gantry.rs/intent-hash: a7a05b5aaf79eaa0
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: quickstart-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -348,19 +348,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9df53caaa7195171
+    gantry.rs/intent-hash: 79a8e105606347ae
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv-aaff789d
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -378,18 +378,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 984797b5c1b77c89
+    gantry.rs/intent-hash: c563250821438502
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
   name: quickstart-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -400,19 +400,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9584af64955551ec
+    gantry.rs/intent-hash: 9940e5708462236b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -437,20 +437,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1bf19a37a0c45f46
+    gantry.rs/intent-hash: 28f1df61b492621f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: quickstart-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -499,19 +499,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 478d639954676fdb
+    gantry.rs/intent-hash: d00a2ec626a4b00e
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
   name: quickstart-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -538,19 +538,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: abfb4b8674001750
+    gantry.rs/intent-hash: 26818b142ee0159d
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: gateway
   name: quickstart-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -581,19 +581,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5660a4c769806b78
+    gantry.rs/intent-hash: 4ed5c8eb4d9e8597
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
   name: quickstart-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -612,13 +612,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: a82f6784bdd69b20
+        gantry.rs/template-hash: 583ab062abe80f04
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: quickstart
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: quickstart
         gantry.rs/component: namesrv
     spec:
@@ -663,7 +663,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -836,20 +836,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 71a3fbc3f0abd37a
+    gantry.rs/intent-hash: ddd2d1fb0ff42b15
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: quickstart-broker-0-d9b271a7
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -881,7 +881,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c51c0bb60d58e4cd
+    gantry.rs/intent-hash: ba451f61b219da2a
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -889,14 +889,14 @@ metadata:
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: quickstart-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -907,21 +907,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 86c196a88372477b
+    gantry.rs/intent-hash: fcc7c3a5df3a2302
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: quickstart-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -943,13 +943,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 21c5f2ef0773bb42
+        gantry.rs/template-hash: db037c2ab45e70ea
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: quickstart
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: quickstart
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1005,7 +1005,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1146,19 +1146,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: dfc4845b25cad216
+    gantry.rs/intent-hash: 20af804b682744c5
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
   name: quickstart-proxy-495754d7
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1169,19 +1169,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 13e9743f5e65ecbc
+    gantry.rs/intent-hash: f41cab0e0310b541
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
   name: quickstart-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1203,19 +1203,19 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5a9d1e35a7377f7
+    gantry.rs/intent-hash: 171be92814eb60d4
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
   name: quickstart-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1236,13 +1236,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 39a45911a82e221d
+        gantry.rs/template-hash: 711652be47253125
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: quickstart
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: quickstart
         gantry.rs/component: proxy
     spec:
@@ -1287,7 +1287,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-proxy:0.3.0
+        image: gantry-proxy:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1382,19 +1382,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ad3f06f63b491ee3
+    gantry.rs/intent-hash: d89c5b4d77a9731c
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: gateway
   name: quickstart-gateway-94b0f1dc
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1405,19 +1405,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a3c45272c8c44fd9
+    gantry.rs/intent-hash: ee9e6568c6c5f640
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: gateway
   name: quickstart-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1451,19 +1451,19 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 464ed503328f65f3
+    gantry.rs/intent-hash: 79bda420d2d5d7d6
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: gateway
   name: quickstart-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1484,13 +1484,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: a99f91923a668dfd
+        gantry.rs/template-hash: 8f938faa8846fed5
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: quickstart
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: quickstart
         gantry.rs/component: gateway
     spec:
@@ -1535,7 +1535,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-gateway:0.3.0
+        image: gantry-gateway:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1620,19 +1620,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 525b2b6f34bc4ba0
+    gantry.rs/intent-hash: 5b8e7239e0f729b7
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: proxy
   name: quickstart-remoting
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1655,18 +1655,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 4add7f732439644d
+    gantry.rs/intent-hash: 27725ec42ad323ee
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: quickstart
   name: quickstart-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

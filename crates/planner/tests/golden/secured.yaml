@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: 85a06398d9bfd4bd
+    gantry.rs/intent-hash: e13d77a63074478a
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 46da57d17d81ee40
+    gantry.rs/intent-hash: dd1d30f076bf2c93
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e38f6b972e7be8d1
+    gantry.rs/intent-hash: fabdcaa0e027654c
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0c0b48fa7b54c992
+    gantry.rs/intent-hash: 17a22041cb9fd6c3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4ed546b8d6fc3a90
+    gantry.rs/intent-hash: 5326aa18bd5715a1
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 11c2a07931d978be
+    gantry.rs/intent-hash: ef2bd91eca36fe87
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -185,19 +185,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 059c0256703f484c
+    gantry.rs/intent-hash: b5a83b8cddcecfcd
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv-2
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -219,19 +219,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e0da59c059e52d30
+    gantry.rs/intent-hash: d0b4164837d358c1
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
   name: secured-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -258,20 +258,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7e760828d778183e
+    gantry.rs/intent-hash: 60fb204cc952730f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -297,20 +297,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 462f083b1742ba5c
+    gantry.rs/intent-hash: e77d66787265eef5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0-1
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -455,19 +455,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: abcbaea6bb152357
+    gantry.rs/intent-hash: d55cf068d0ba3504
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv-67c83620
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -483,18 +483,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d0c711bb197222fb
+    gantry.rs/intent-hash: da0b7b7b1d990f4c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -505,19 +505,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6d8d3290742f39c3
+    gantry.rs/intent-hash: 2f4884ce450b6d48
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -542,20 +542,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: e0e31a3f9cc1f69f
+    gantry.rs/intent-hash: 2363a45471bfe2a2
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -604,19 +604,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 805beac5f05a33d9
+    gantry.rs/intent-hash: e396cd15d0f87e42
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -634,19 +634,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: d1383d67e5e06cdf
+    gantry.rs/intent-hash: c3554eda5b4e9f6a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
   name: secured-broker
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -664,19 +664,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ee9435c0b172725a
+    gantry.rs/intent-hash: ccf6a4b6c8fea780
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: namesrv
   name: secured-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -695,13 +695,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: ec36c45ad62d07e5
+        gantry.rs/template-hash: b8e82106b24955d1
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: secured
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: secured
         gantry.rs/component: namesrv
     spec:
@@ -746,7 +746,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -919,20 +919,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d8fb135e3f213a56
+    gantry.rs/intent-hash: 07477bdb0bcb5de9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0-2546cccf
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -984,7 +984,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f7ecb5bbc7604a15
+    gantry.rs/intent-hash: f03ccdbcf29bbab6
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -992,14 +992,14 @@ metadata:
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1010,21 +1010,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4f6fdee767a9dabc
+    gantry.rs/intent-hash: 5fd95bd115b2f215
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: secured-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1046,13 +1046,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 269bef5bc3c68d65
+        gantry.rs/template-hash: 6e4e12f9b6432895
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: secured
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: secured
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1108,7 +1108,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1232,18 +1232,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "2048976000"
-    gantry.rs/intent-hash: 3996279ee8214918
+    gantry.rs/intent-hash: 93d37ec4d64404b3
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured-ca
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1256,18 +1256,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "2048976000"
-    gantry.rs/intent-hash: c5b520b1200dff02
+    gantry.rs/intent-hash: 84bde2e27861dc2d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured-members-ca
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1280,18 +1280,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.secured-broker-hl.default.svc.cluster.local\",\"*.secured-controller-hl.default.svc.cluster.local\",\"*.secured-namesrv-hl.default.svc.cluster.local\",\"10.96.136.151\",\"10.96.136.152\",\"10.96.149.164\",\"10.96.61.87\",\"10.96.61.88\",\"10.96.61.89\",\"127.0.0.1\",\"localhost\",\"secured-namesrv\",\"secured-namesrv-0\",\"secured-namesrv-0.default\",\"secured-namesrv-0.default.svc\",\"secured-namesrv-0.default.svc.cluster.local\",\"secured-namesrv-1\",\"secured-namesrv-1.default\",\"secured-namesrv-1.default.svc\",\"secured-namesrv-1.default.svc.cluster.local\",\"secured-namesrv-2\",\"secured-namesrv-2.default\",\"secured-namesrv-2.default.svc\",\"secured-namesrv-2.default.svc.cluster.local\",\"secured-namesrv.default\",\"secured-namesrv.default.svc\",\"secured-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":\"\",\"switching\":false}"
-    gantry.rs/intent-hash: 63ed5dacdc0d0fa0
+    gantry.rs/intent-hash: 17bf7cbf2ea8c8ab
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: secured
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: secured
   name: secured-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

@@ -3,18 +3,18 @@ automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
   annotations:
-    gantry.rs/intent-hash: ab43c859b34ab159
+    gantry.rs/intent-hash: a882cbcf93ef3374
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -25,18 +25,18 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3df6e2c270a75386
+    gantry.rs/intent-hash: 84caec39b44df1c7
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq-internal
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -48,19 +48,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 00b4d5b072ec561d
+    gantry.rs/intent-hash: 84f9f3d9d2f397d4
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -83,19 +83,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 33e6497628ab62b8
+    gantry.rs/intent-hash: ed5a075c50653d79
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -117,19 +117,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3c267ffb30aa24fc
+    gantry.rs/intent-hash: f951ae24558bce8b
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -151,19 +151,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 131f63dc3a85c0be
+    gantry.rs/intent-hash: 2c676688cded8e2f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
   name: mq-broker-hl
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -190,20 +190,20 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2f6f685eab893d99
+    gantry.rs/intent-hash: 0b4242b7d38a1dc6
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: mq-broker-0-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -348,19 +348,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ec75966f8c2a1bea
+    gantry.rs/intent-hash: bfd426d257a35637
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv-d4221b2e
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -378,18 +378,18 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 342f7820f9fdc360
+    gantry.rs/intent-hash: 54b33654c76f6d6d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq-client
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -400,19 +400,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 501e7f9c0df408c4
+    gantry.rs/intent-hash: d7c24add154ce9fd
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -467,20 +467,20 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: da80e2fb45ff052e
+    gantry.rs/intent-hash: 272908fe68f2d375
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: mq-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -555,19 +555,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 43662cdedd0be843
+    gantry.rs/intent-hash: 9e5557de0c659cda
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -598,19 +598,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: cc2704e08d02dd95
+    gantry.rs/intent-hash: 1509159cb748e036
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -644,19 +644,19 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 559a1db49ebfc7a6
+    gantry.rs/intent-hash: 70fef9b8ab966275
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -685,19 +685,19 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 59077750d4f9b086
+    gantry.rs/intent-hash: 9f0ef0b2b7b3b072
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: namesrv
   name: mq-namesrv
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -716,13 +716,13 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 77fd16a86add9484
+        gantry.rs/template-hash: b8ecbdd9e8e8d040
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: mq
         gantry.rs/component: namesrv
     spec:
@@ -767,7 +767,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-namesrv:0.3.0
+        image: gantry-namesrv:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -940,20 +940,20 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5280db231b3c335c
+    gantry.rs/intent-hash: fd2fd951b134ee85
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: mq-broker-0-6a431f73
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -985,7 +985,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 27837c9c1d17d70b
+    gantry.rs/intent-hash: 3310a48f2e7ee03e
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -993,14 +993,14 @@ metadata:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: mq-broker-0-live
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1011,21 +1011,21 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4d6a7c9991bba5c3
+    gantry.rs/intent-hash: 6e57dafb4b4b9942
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: broker
     gantry.rs/group: "0"
   name: mq-broker-0
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1047,13 +1047,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: a554cbe2f99db236
+        gantry.rs/template-hash: 5a5ff28a9e1cf7ba
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: mq
         gantry.rs/component: broker
         gantry.rs/group: "0"
@@ -1109,7 +1109,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-broker:0.3.0
+        image: gantry-broker:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1250,19 +1250,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b0b3977985d0af0c
+    gantry.rs/intent-hash: 3514a7689a8135b5
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy-d3f7ea38
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1273,19 +1273,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fcc0c644b122f157
+    gantry.rs/intent-hash: 96aaca30ba476726
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1307,19 +1307,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5e8d641773a9c71
+    gantry.rs/intent-hash: 7dcf151104c83b4a
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1337,19 +1337,19 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: d92efda8f304f2ac
+    gantry.rs/intent-hash: 56af12b94421a32b
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1370,13 +1370,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 0b5d904e0e0369f6
+        gantry.rs/template-hash: 1eab9ec1460e9b0e
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: mq
         gantry.rs/component: proxy
     spec:
@@ -1421,7 +1421,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-proxy:0.3.0
+        image: gantry-proxy:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1500,19 +1500,19 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8ddfeac7486e218c
+    gantry.rs/intent-hash: 1546afdad5d0d11d
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-proxy
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1556,19 +1556,19 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 171d73d9d7af77f4
+    gantry.rs/intent-hash: e4babdf5f6945061
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway-e9efab43
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1579,19 +1579,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: b280af8d420ce188
+    gantry.rs/intent-hash: 688514cede2964b9
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1625,19 +1625,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1e1f87092b3c2b44
+    gantry.rs/intent-hash: c4c304929a115ad3
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1655,19 +1655,19 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 16cb1ad541a5bc78
+    gantry.rs/intent-hash: b5e5377ec8bf3fa6
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
   name: mq-gateway
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1688,13 +1688,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: af2d75c599910821
+        gantry.rs/template-hash: 99b3ae9a8b347d51
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: mq
         gantry.rs/component: gateway
     spec:
@@ -1739,7 +1739,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry-gateway:0.3.0
+        image: gantry-gateway:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -1824,19 +1824,19 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/intent-hash: e0ee4c72075a00ba
+    gantry.rs/intent-hash: 06eb3ca8bb6d0bf3
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1848,19 +1848,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fb39a357d0a1a265
+    gantry.rs/intent-hash: 28b232b16dda1ea0
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1882,19 +1882,19 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: df6eb0eb65eab713
+    gantry.rs/intent-hash: 48ecc6ffedc37949
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: console
   name: mq-console
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -1915,13 +1915,13 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 83112fb4a9e87079
+        gantry.rs/template-hash: b2cb8ab55e537095
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
         app.kubernetes.io/managed-by: gantry-operator
         app.kubernetes.io/name: gantry
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "1.0.0"
         gantry.rs/cluster: mq
         gantry.rs/component: console
     spec:
@@ -1978,7 +1978,7 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        image: gantry:0.3.0
+        image: gantry:1.0.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -2070,19 +2070,19 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: fcae4dae696c36db
+    gantry.rs/intent-hash: fe142901cf667924
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: proxy
   name: mq-remoting
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2104,18 +2104,18 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1d6889da78cd1ace
+    gantry.rs/intent-hash: 3afe09eb7c19e15d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster
@@ -2564,18 +2564,18 @@ kind: Secret
 metadata:
   annotations:
     gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: d9c943f1c79db0f9
+    gantry.rs/intent-hash: a5cc4753275e9d88
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: gantry-operator
     app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq-access
   namespace: default
   ownerReferences:
-  - apiVersion: gantry.rs/v1alpha1
+  - apiVersion: gantry.rs/v1
     blockOwnerDeletion: true
     controller: true
     kind: RocketMQCluster

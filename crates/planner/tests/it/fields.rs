@@ -14,7 +14,7 @@ use testkit::campaign::size;
 
 use crate::model::kubernetes::World;
 use crate::model::operator::settle;
-use Effect::{Immutable, Live, Nothing, Objects, Pods, Restart, Unsupported, Volumes};
+use Effect::{Immutable, Live, Nothing, Objects, Pods, Restart, Volumes};
 
 use crate::world::{assign_addresses, new_cluster, now};
 
@@ -35,8 +35,6 @@ enum Effect {
     Nothing,
     /// The API server rejects a change, so the objects are not compared.
     Immutable,
-    /// Rejected as not supported yet.
-    Unsupported,
 }
 
 const BROKER: Effect = Restart(&["broker"]);
@@ -93,7 +91,6 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.storage.storageClassName", json!("x"), Immutable),
         ("brokers.storage.volumeAttributesClassName", json!("x"), Volumes),
         ("brokers.storage.accessMode", json!("ReadWriteOncePod"), Immutable),
-        ("brokers.storage.commitLog", json!({ "size": "1Gi" }), Unsupported),
         ("brokers.storage.whenScaled", json!("Delete"), Nothing),
         ("brokers.storage.onLostVolume", json!("Replace"), Nothing),
         ("brokers.storage.fileReservedTime", json!("48h"), Live),
@@ -111,18 +108,14 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.scaleIn.idleGroups", json!("Drop"), Nothing),
         ("brokers.scaleIn.ignoreIdleGroupsAfter", json!("1h"), Nothing),
         ("brokers.scaleIn.retainedMessages", json!("Drop"), Nothing),
-        ("brokers.scaleIn.migrateRemaining", json!(true), Unsupported),
         ("brokers.rollout.primaryUpdate", json!("Restart"), Nothing),
         ("brokers.rollout.approval", json!("Supervised"), Nothing),
         ("brokers.rollout.maxGroupsInParallel", json!(2), Objects),
         ("brokers.rollout.pauseBetween", json!("5s"), Nothing),
-        ("brokers.rollout.preferredMaster", json!("0"), Unsupported),
         ("brokers.rollout.window", json!([{ "schedule": "0 2 * * *", "duration": "1h" }]), Nothing),
-        ("brokers.fenced", json!([{ "group": 0, "ordinal": 0 }]), Unsupported),
         ("brokers.terminationGracePeriod", json!("60s"), BROKER),
         ("brokers.podTemplate", pod(), BROKER),
         ("masterService.enabled", json!(true), Objects),
-        ("acl.version", json!("V2"), Immutable),
         ("networkPolicy.enabled", json!(false), Objects),
         ("podDisruptionBudget.enabled", json!(false), Objects),
         ("monitoring.podMonitor.enabled", json!(true), Objects),
@@ -135,7 +128,6 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         // Name servers have no live settings; they restart one by one.
         ("logging.level", json!("debug"), NAMESRV),
         ("logging.format", json!("Text"), ALL),
-        ("logging.targets", json!({ "a": "debug" }), Unsupported),
     ];
     rows.extend(pod_rows("nameServers", NAMESRV).chain(pod_rows("brokers", BROKER)));
     rows
@@ -146,7 +138,6 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     let mut rows = vec![
         ("image.overrides.controller", json!("x:1"), CONTROLLER),
         ("brokers.replication.minInSyncReplicas", json!(2), Live),
-        ("brokers.replication.allAckInSyncStateSet", json!(false), Unsupported),
         ("controllers.replicas", json!(5), Pods),
         ("controllers.storage.size", json!("4Gi"), Volumes),
         ("controllers.storage.storageClassName", json!("x"), Immutable),
@@ -155,7 +146,6 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
         ("controllers.failover.electionTimeout", json!("5s"), Live),
         ("controllers.failover.unclean", json!("Manual"), Live),
         ("controllers.failover.onControllerLoss", json!("StopWrites"), Live),
-        ("controllers.config", json!({ "a": "b" }), Unsupported),
         ("controllers.podTemplate", json!({ "metadata": { "annotations": { "a": "b" } } }), CONTROLLER),
     ];
     rows.extend(pod_rows("controllers", CONTROLLER));
@@ -384,7 +374,6 @@ fn check_change_class(path: &str, value: &Value, effect: Effect) {
         Nothing if NO_EFFECT_IN_FIXTURE.contains(&&path["spec.".len()..]) => return,
         Nothing => &[ChangeClass::Operator],
         Immutable => &[ChangeClass::Fixed],
-        Unsupported => return,
     };
     // For an object, check the change class of all its fields.
     let known: Vec<ChangeClass> = match change_class_of(&path) {
@@ -470,7 +459,7 @@ fn reverting_a_change_restores_the_original_state() {
     settle(&mut first);
     for (name, changed, effect) in changes {
         // Volumes never shrink, and a removed group never returns.
-        let is_reversible = !matches!(effect, Immutable | Unsupported)
+        let is_reversible = effect != Immutable
             && !name.starts_with("brokers.storage.size")
             && !name.starts_with("brokers.groupIndexes");
         let is_known = matches!(effect, Restart(roles) if !restarted.insert(roles));
@@ -626,7 +615,7 @@ fn pods_meet_the_restricted_security_profile() {
 
 fn base() -> Value {
     json!({
-        "apiVersion": "gantry.rs/v1alpha1",
+        "apiVersion": "gantry.rs/v1",
         "kind": "RocketMQCluster",
         "metadata": { "name": "mq", "namespace": "default" },
         "spec": {
@@ -695,9 +684,7 @@ fn check(name: &str, changed: &Value, expected: Effect) {
 
 fn check_from(base: &Value, name: &str, changed: &Value, expected: Effect) {
     match (load(changed), expected) {
-        (Err(problems), Unsupported) => assert!(problems.contains("not supported yet"), "{name}: {problems}"),
         (Err(problems), _) => panic!("{name}: {problems}"),
-        (Ok(_), Unsupported) => panic!("{name} is supported now: say what it does"),
         (Ok(_), Immutable) => {}
         (Ok(changed), _) => assert_eq!(effect(&load(base).unwrap(), &changed), expected, "{name}"),
     }

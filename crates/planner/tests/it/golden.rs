@@ -1,10 +1,11 @@
 //! Compares the objects generated for each example manifest with committed YAML. After an intended change, run
 //! `GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'` and review the diff.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use planner::labels::DESIRED_STATE_HASH;
 use planner::object::{Kind, Object};
 use serde_json::{Value, json};
 
@@ -35,6 +36,29 @@ fn generated_objects_match_the_golden_files() {
         Vec::<String>::new(),
         "run: GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'"
     );
+}
+
+/// An upgrade of the operator must neither restart nor rewrite anything. `hashes.txt` has the hash of each object's whole
+/// content, as the previous release wrote it, except for alerts and dashboards. Never regenerate it.
+#[test]
+fn a_cluster_of_the_previous_release_keeps_its_objects_byte_for_byte() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/previous");
+    let expected = fs::read_to_string(dir.join("hashes.txt")).unwrap();
+    let files = BTreeSet::from_iter(expected.lines().map(|line| line.split(' ').next().unwrap()));
+
+    let mut found = Vec::new();
+    for file in files {
+        for Object { reference, json } in objects(&fs::read_to_string(dir.join(file)).unwrap()) {
+            let hash = json["metadata"]["annotations"][DESIRED_STATE_HASH].as_str().unwrap();
+            if reference.kind != Kind::PrometheusRule && !reference.name.contains("dashboard") {
+                found.push(format!("{file} {} {} {hash}", reference.kind.as_str(), reference.name));
+            }
+        }
+    }
+
+    let found = BTreeSet::from_iter(found.iter().map(String::as_str));
+    let expected = BTreeSet::from_iter(expected.lines());
+    assert_eq!(Vec::from_iter(found.symmetric_difference(&expected)), Vec::<&&str>::new());
 }
 
 #[test]
@@ -84,7 +108,7 @@ fn remoting_port_is_exposed_only_by_its_own_service_and_routes_lead_there() {
         ("enabled: false", None, None),
     ] {
         let manifest = format!(
-            "{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ version: 0.3.0, \
+            "{{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: {{ name: mq }}, spec: {{ version: 0.3.0, \
              brokers: {{ storage: {{ size: 4Gi }} }}, \
              proxy: {{ enabled: true, service: {{ type: LoadBalancer }}, remoting: {{ {remoting} }} }} }} }}"
         );
@@ -238,7 +262,7 @@ fn objects(manifest: &str) -> Vec<Object> {
 
 fn with_spec(fields: &str) -> String {
     format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
          spec: {{ version: 0.3.0, {fields} }}\n"
     )
 }

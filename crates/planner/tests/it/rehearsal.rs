@@ -19,7 +19,7 @@ fn now() -> k8s_openapi::jiff::Timestamp {
 
 fn manifest(fields: &[(&str, Value)]) -> Validated {
     let mut document = json!({
-        "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
+        "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "mq" },
         "spec": {
             "version": "0.3.0",
             "nameServers": { "replicas": 1 },

@@ -1,9 +1,9 @@
 # TLS from cert-manager outside, plain text inside, with access control and its alerts.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edge }
 spec:
-  version: "0.3.0"
+  version: "1.0.0"
   nameServers: { replicas: 1 }
   brokers: { groups: 1, replicasPerGroup: 1, storage: { size: 10Gi } }
   listeners:

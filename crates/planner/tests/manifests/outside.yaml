@@ -1,9 +1,9 @@
 # Every way in from outside at once, and what shapes objects.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: outside, namespace: messaging }
 spec:
-  version: "0.3.0+build.7"
+  version: "1.0.0+build.7"
   image: { prefix: registry.example.com/mq/, pullPolicy: Always, pullSecrets: [{ name: registry }] }
   serviceAccountName: mq
   dns: { clusterDomain: example.local }

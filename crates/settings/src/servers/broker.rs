@@ -10,7 +10,7 @@ pub const MAX_TIMER_DELAY_SECS: u64 = 366 * 86_400;
 
 /// Settings of Apache RocketMQ that this broker does not read, and the revision number of a live file.
 const RESERVED: &[ConfigKey] = &[
-    key("allAckInSyncStateSet", KeyClass::Field("spec.brokers.replication.allAckInSyncStateSet")),
+    key("allAckInSyncStateSet", KeyClass::Field("spec.brokers.replication.mode")),
     key("brokerIP2", KeyClass::Forbidden),
     key("configRevision", KeyClass::Forbidden),
     key("litePullMessageEnable", KeyClass::Unsupported("lite pull has no switch")),

@@ -82,7 +82,7 @@ fn spec(shape: &Shape, storage: SocketAddr) -> Value {
 }
 
 fn resource(kind: &str, name: &str, spec: &Value) -> Value {
-    json!({ "apiVersion": "gantry.rs/v1alpha1", "kind": kind, "metadata": { "name": name }, "spec": spec })
+    json!({ "apiVersion": "gantry.rs/v1", "kind": kind, "metadata": { "name": name }, "spec": spec })
 }
 
 fn secret(name: &str, values: &Value) -> Value {

@@ -1,5 +1,5 @@
 # Two broker groups that fail over.
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
   name: ledger

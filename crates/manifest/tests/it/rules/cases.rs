@@ -122,7 +122,7 @@ fn cluster_cases() -> Vec<Case> {
     let zones = "needs zoneSpread Disabled: a group in one zone cannot be spread over zones";
     let zoned = |spread: &str| json!({ "scheduling": { "zones": ["a"], "zoneSpread": spread } });
     let tls = json!({ "tls": { "mode": "Required" } });
-    let log = |size: Value| storage(json!({ "commitLog": { "size": size } }));
+    let sized = |size: Value| controllers(json!({ "storage": { "size": size } }));
     let with_tls = merged(listener("other", "NodePort", 20911), &tls);
     vec![
         change(
@@ -238,11 +238,6 @@ fn cluster_cases() -> Vec<Case> {
             replication(json!({ "mode": "Controller", "minInSyncReplicas": 2 })),
             replication(json!({ "mode": "Controller", "minInSyncReplicas": 3 })),
         ),
-        case(
-            "only with replication.mode Controller; remove it",
-            replication(json!({ "mode": "Controller", "allAckInSyncStateSet": false })),
-            replication(json!({ "mode": "Sync", "allAckInSyncStateSet": true })),
-        ),
         change(
             "cannot change: clients and stored data know groups by it",
             [json!({}), brokers(json!({ "groupNameTemplate": "{cluster}-broker-{group}" }))],
@@ -286,28 +281,9 @@ fn cluster_cases() -> Vec<Case> {
             [json!({}), storage(json!({ "accessMode": "ReadWriteOncePod" }))],
         ),
         change(
-            "cannot be added or removed: stored messages would be left on the old volume",
-            [
-                storage(json!({ "commitLog": { "size": "1Gi" } })),
-                storage(json!({ "commitLog": { "size": "2Gi" } })),
-            ],
-            [json!({}), storage(json!({ "commitLog": { "size": "1Gi" } }))],
-        ),
-        change(
             cannot_shrink,
-            [log(json!("10GiB")), log(json!(10_737_418_240_u64))],
-            [log(json!(10_737_418_240_u64)), log(json!("9GiB"))],
-        ),
-        change(
-            cannot_shrink,
-            [
-                storage(json!({ "commitLog": { "size": "1Gi" } })),
-                storage(json!({ "commitLog": { "size": "1Ti" } })),
-            ],
-            [
-                storage(json!({ "commitLog": { "size": "1Gi" } })),
-                storage(json!({ "commitLog": { "size": "1Mi" } })),
-            ],
+            [sized(json!("10GiB")), sized(json!(10_737_418_240_u64))],
+            [sized(json!(10_737_418_240_u64)), sized(json!("9GiB"))],
         ),
         case(zones, brokers(zoned("Disabled")), brokers(zoned("Required"))),
         case(
@@ -337,7 +313,7 @@ fn merged(mut base: Value, patch: &Value) -> Value {
 pub fn cluster(name: &str, patch: &Value) -> Value {
     let spec = json!({ "version": "0.3.0", "brokers": { "storage": { "size": "10Gi" } } });
     json!({
-        "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": name },
+        "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": name },
         "spec": merged(spec, patch),
     })
 }

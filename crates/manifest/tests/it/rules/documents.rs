@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 
 use crate::rules::client_side::violations;
 
-const CLUSTER: &str = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, \
+const CLUSTER: &str = "{ apiVersion: gantry.rs/v1, kind: RocketMQCluster, metadata: { name: dev }, \
                        spec: { version: 0.3.0, brokers: { storage: { size: 1Gi } } } }\n";
 
 fn document(kind: &str, name: &str, fields: &str) -> String {
     format!(
-        "---\n{{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQ{kind}, metadata: {{ name: {name} }}, \
+        "---\n{{ apiVersion: gantry.rs/v1, kind: RocketMQ{kind}, metadata: {{ name: {name} }}, \
          spec: {{ clusterRef: {{ name: dev }}, {fields} }} }}\n"
     )
 }
@@ -64,7 +64,7 @@ fn errors_name_document_and_field_but_never_a_password() {
             "topic a is already declared by RocketMQTopic a",
         ),
         (topic("").replace("dev", "prod"), "\"prod\": must be dev"),
-        (topic("").replace("v1alpha1", "v2"), "must be gantry.rs/v1alpha1"),
+        (topic("").replace("gantry.rs/v1", "gantry.rs/v2"), "must be gantry.rs/v1"),
         (document("Group", "a", ""), "RocketMQGroup a: kind: must be one of"),
         (user("userName: \"a shop\\ntopic\""), "without spaces"),
         (user("password: hunter2"), "spec.password: must be a map of fields"),
@@ -104,7 +104,6 @@ fn cel_rules_and_file_validation_reject_the_same_documents() {
     let cases = [
         (Kind::Topic, "writeQueues", json!(9)),
         (Kind::Topic, "placement", json!({ "type": "Groups", "groups": [] })),
-        (Kind::Topic, "cleanupPolicy", json!("Compaction")),
         (Kind::Topic, "messageType", json!("FIFO")),
         (Kind::Topic, "topicName", json!("b")),
         (Kind::Group, "clusterRef", json!({ "name": "other" })),

@@ -185,7 +185,7 @@ fn no_steps_are_planned_when_only_secret_metadata_is_visible() {
 
 fn manifest(mode: &str, extra: &str) -> Validated {
     let text = format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
          spec: {{ version: 0.3.0, {extra} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 1, replicasPerGroup: 2, storage: {{ size: 4Gi }} }}, \
          listeners: [{{ name: internal, type: PodService, port: 10911, tls: {{ mode: {mode} }} }}] }}"

@@ -15,7 +15,7 @@ const NONE: [&str; 0] = [];
 
 fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
     let text = format!(
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: default }}\n\
+        "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: default }}\n\
          spec: {{ {spec} brokers: {{ storage: {{ size: 10Gi }}, {brokers} }} }}\n"
     );
     manifest::load(&text).unwrap()

@@ -16,7 +16,7 @@ use crate::model::kubernetes::{BAD_VERSION, World};
 use crate::model::operator::{reconcile, settle};
 
 const TWO_BY_TWO: &str = "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: mq, namespace: default }
 spec:

@@ -85,7 +85,7 @@ impl User {
         };
         let text = format!(
             "
-apiVersion: gantry.rs/v1alpha1
+apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: {{ name: mq, namespace: default }}
 spec:

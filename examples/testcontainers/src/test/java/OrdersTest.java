@@ -14,7 +14,7 @@ import org.testcontainers.junit.jupiter.Testcontainers;
 @Testcontainers
 class OrdersTest {
     @Container
-    static final GantryContainer GANTRY = new GantryContainer("gantry-dev:0.3.0");
+    static final GantryContainer GANTRY = new GantryContainer("gantry-dev:1.0.0");
 
     @Test
     void consumerReceivesAnOrder() throws Exception {

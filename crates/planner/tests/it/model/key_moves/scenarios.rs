@@ -18,8 +18,7 @@ struct Scenario {
 }
 
 fn manifest(brokers: &str) -> manifest::Validated {
-    let head =
-        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: { name: mq, namespace: default }";
+    let head = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq, namespace: default }";
     manifest::load(&format!(
         "{head}\nspec: {{ brokers: {{ {brokers}, replicasPerGroup: 1, storage: {{ size: 10Gi }} }} }}"
     ))
