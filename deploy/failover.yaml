@@ -14,5 +14,4 @@ spec:
     groups: 2
     replicasPerGroup: 3
     replication: { mode: Controller }
-    flush: { mode: Async }
     storage: { size: 100Gi }

@@ -27,18 +27,28 @@ pub fn decide(
     let is_finalizing = observed.cluster.deleting && !is_protected(cluster);
     let dropped = manifest::dropped_keys(cluster);
     let is_complete = dropped.0.is_empty();
-    let read =
-        match manifest::read(cluster).and_then(|read| if is_complete { Ok(read) } else { Err(dropped) }) {
-            // An invalid spec must not block deletion, so parse only the fields that deletion needs.
-            Err(_) if is_finalizing => manifest::read_for_deletion(cluster),
-            read => read,
-        };
+    let existing = planner::existing(observed);
+    let read = manifest::read_existing(cluster, &existing);
+    let read = match read.and_then(|read| if is_complete { Ok(read) } else { Err(dropped) }) {
+        // An invalid spec must not block deletion, so parse only the fields that deletion needs.
+        Err(_) if is_finalizing => manifest::read_for_deletion(cluster),
+        read => read,
+    };
 
     // The API server compares an edit with the previous manifest, but not a new object with its predecessor's.
-    let running = || manifest::read(&json!({ "metadata": cluster["metadata"], "spec": last_accepted? })).ok();
+    let running = || {
+        let accepted = json!({ "metadata": cluster["metadata"], "spec": last_accepted? });
+        manifest::read_existing(&accepted, &existing).ok()
+    };
     let inherited = (observed.inherits_manifest && !is_finalizing).then(running).flatten();
     let read = read.and_then(|read| {
         inherited.map_or(Ok(()), |before| manifest::check_edit(&before, &read)).map(|()| read)
+    });
+
+    let is_edited = !is_finalizing && last_accepted != Some(&cluster["spec"]);
+    let before = is_edited.then(running).flatten();
+    let read = read.and_then(|read| {
+        before.map_or(Ok(()), |before| manifest::check_omissions(&before, &read)).map(|()| read)
     });
 
     let read = read.and_then(|read| {
@@ -78,7 +88,7 @@ pub fn decide(
         last_accepted
     });
     let plan = last_accepted.and_then(|last_accepted| {
-        let plan = planner::plan(&manifest::read(&last_accepted).ok()?, observed, now);
+        let plan = planner::plan(&manifest::read_existing(&last_accepted, &existing).ok()?, observed, now);
         (!plan.rejected).then_some(plan)
     });
 
@@ -237,6 +247,29 @@ mod tests {
                 );
                 assert_eq!(decision.plan.status.observed_generation, Some(7), "{name}");
             }
+        }
+    }
+
+    #[test]
+    fn a_cluster_of_0_3_keeps_its_defaults_and_its_upgrade_waits_for_a_word_on_access_control() {
+        let unnamed = cluster(
+            json!({ "brokers": { "groups": 1, "replicasPerGroup": 1, "storage": { "size": "1Gi" } } }),
+        );
+        let mut upgrade = unnamed.clone();
+        upgrade["spec"]["version"] = json!("1.0.0");
+        let mut decided = upgrade.clone();
+        decided["spec"]["acl"]["enabled"] = json!(false);
+
+        for (cluster, expected) in
+            [(&unnamed, (true, "Async")), (&upgrade, (false, "Async")), (&decided, (true, "Sync"))]
+        {
+            let Decision { plan, accepted } =
+                decide(cluster, Some(&unnamed["spec"]), &observed(), Timestamp::UNIX_EPOCH);
+            let effective = json!(plan.status.effective);
+
+            assert_eq!((accepted, effective["flushMode"].as_str().unwrap()), expected);
+            assert_eq!(effective["aclEnabled"], false);
+            assert!(creates_children(&plan));
         }
     }
 

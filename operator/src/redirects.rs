@@ -111,11 +111,11 @@ impl Redirector {
 
         let observer = &self.clusters.observer;
         let mut view = observer.cached(key).ok()?.filter(|view| view.json["spec"]["paused"] != true)?;
-        let manifest =
-            manifest::read(&json!({ "metadata": view.json["metadata"], "spec": view.accepted()? })).ok()?;
+        let accepted = json!({ "metadata": view.json["metadata"], "spec": view.accepted()? });
 
         let responses = ProbeResults { controllers, ..ProbeResults::default() };
         let observed = observer.observed_state(&mut view, responses, Vec::new(), &ClusterState::default());
+        let manifest = manifest::read_existing(&accepted, &planner::existing(&observed)).ok()?;
         Some((view, planner::failover_redirects(&manifest, &observed, Timestamp::now())))
     }
 

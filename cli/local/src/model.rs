@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::cluster::ClusterStatus;
 use manifest::versions::CURRENT;
-use manifest::{BrokerRole, Problems, Role, Validated};
+use manifest::{BrokerRole, Existing, Problems, Role, Validated};
 use members::issue::{IssueError, fill};
 use members::{ProbeResults, Secret};
 use planner::access::{Record, sources};
@@ -123,6 +123,8 @@ impl ClusterModel {
         responses: &ProbeResults,
         now: Timestamp,
     ) -> Result<(), Rejected> {
+        let has_controllers = self.manifest.cluster().spec.controllers_in_effect().is_some();
+        let manifest = manifest.for_existing(&Existing { version: None, has_controllers })?;
         let manifest = manifest.with_current_version();
         manifest::check_change(&self.manifest, &manifest)?;
         let plan = plan(&manifest, &self.observed(&manifest, responses), now);

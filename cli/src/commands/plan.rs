@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::{ArgGroup, Args};
 use manifest::documents::Documents;
-use manifest::{Bundle, Problems, Validated};
+use manifest::{Bundle, Existing, Problems, Validated};
 use planner::Timestamp;
 use planner::access::SecretWrite;
 use planner::dry_run::archive::approvals;
@@ -182,7 +182,12 @@ fn plan_change(
             after.name()
         );
     }
+    let after = &match after.for_existing(&Existing::running(&before.cluster().spec)) {
+        Ok(after) => after,
+        Err(problems) => return Ok(rejection_report(&problems)),
+    };
     if let Err(problems) = manifest::check_change(before, after)
+        .and_then(|()| manifest::check_omissions(before, after))
         .and_then(|()| manifest::check_memory_limits(Some(before), after))
     {
         return Ok(rejection_report(&problems));
@@ -230,7 +235,7 @@ fn add_offline_notes(mut report: Report) -> Report {
 
 /// Returns the manifest with `paused` and `stopped` unset: such a cluster was running before.
 fn running(before: &Validated) -> anyhow::Result<Validated> {
-    let mut json = json!(before.cluster());
+    let mut json = before.as_written();
     json["spec"]["paused"] = json!(false);
     json["spec"]["stopped"] = json!(false);
     manifest::read(&json).map_err(|problems| anyhow::anyhow!("{problems}"))
@@ -251,13 +256,18 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
         ));
         return Ok(report);
     };
-    let before = manifest::read(&json);
+    let (mut observed, accepted) = observe(&kubernetes, &json).await?;
+    let existing = planner::existing(&observed);
+    let after = match after.applied_to(&json, &existing) {
+        Ok(after) => after,
+        Err(problems) => return Ok(rejection_report(&problems)),
+    };
+    let before = manifest::read_existing(&json, &existing);
     if let Ok(before) = &before
         && let Err(problems) = manifest::check_edit(before, &after)
     {
         return Ok(rejection_report(&problems));
     }
-    let (mut observed, accepted) = observe(&kubernetes, &json).await?;
     let fields = before.as_ref().map(|before| manifest::changes(before, &after)).unwrap_or_default();
     if !fields.is_empty() || before.is_err() {
         observed.cluster.generation += 1;
@@ -265,8 +275,9 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
     observed.cluster.annotations.extend(after.cluster().metadata.annotations.clone().unwrap_or_default());
     // The running objects come from the last accepted manifest.
     let running = accepted.as_ref().map(|spec| json!({ "metadata": json["metadata"], "spec": spec }));
-    let running = running.and_then(|json| manifest::read(&json).ok()).or(before.ok());
-    if let Err(problems) = manifest::check_memory_limits(running.as_ref(), &after) {
+    let running = running.and_then(|json| manifest::read_existing(&json, &existing).ok()).or(before.ok());
+    let omissions = running.as_ref().map_or(Ok(()), |running| manifest::check_omissions(running, &after));
+    if let Err(problems) = omissions.and_then(|()| manifest::check_memory_limits(running.as_ref(), &after)) {
         return Ok(rejection_report(&problems));
     }
     let approvals = running.as_ref().map(|running| approvals(running, &after)).unwrap_or_default();
@@ -290,7 +301,7 @@ async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow
 }
 
 fn in_namespace(manifest: &Validated, namespace: &str) -> anyhow::Result<Validated> {
-    let mut json = json!(manifest.cluster());
+    let mut json = manifest.as_written();
     json["metadata"]["namespace"] = json!(namespace);
     manifest::read(&json).map_err(|problems| anyhow::anyhow!("{problems}"))
 }

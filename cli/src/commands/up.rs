@@ -15,6 +15,7 @@ use client::routes::Routes;
 use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::versions::CURRENT;
 use manifest::{Bundle, Validated};
+use planner::weaknesses;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{BAD_MANIFEST, CANNOT_START, Failure, MEMBER_FAILED};
@@ -109,11 +110,21 @@ fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
     })
 }
 
+/// Returns a note each for the values that are weaker than the defaults of durability and of security.
+fn weaker_values(manifest: &Validated) -> Vec<String> {
+    // Its listeners are not the ones of the file.
+    let Ok(local) = manifest.outside_kubernetes() else { return Vec::new() };
+    let spec = &local.cluster().spec;
+
+    let found = [weaknesses::of_durability(spec), weaknesses::of_security(spec)];
+    found.iter().filter_map(|found| weaknesses::sentence(found)).collect()
+}
+
 /// Returns a note listing the manifest fields that apply only on Kubernetes.
 fn ignored(manifest: &Validated) -> Option<String> {
     let mut fields = manifest.only_on_kubernetes().to_vec();
     if let Some(version) = manifest.cluster().spec.version.as_ref().filter(|version| *version != CURRENT) {
-        fields.push(format!("spec.version ({version}; servers run {CURRENT})"));
+        fields.push(format!("spec.version ({version} only selects the defaults; servers run {CURRENT})"));
     }
     (!fields.is_empty())
         .then(|| format!("ignored here, it only matters on Kubernetes: {}", fields.join(", ")))
@@ -131,7 +142,8 @@ async fn run_cluster(
     let persistent = options.data.is_some();
     let effective = manifest::resolve(manifest);
     let (lines, writer) = start_writer(arguments.output, longest_name(&effective));
-    let notes = file.is_none().then(|| BUILT_IN.to_owned()).into_iter().chain(ignored(manifest));
+    let about_values = if file.is_some() { weaker_values(manifest) } else { vec![BUILT_IN.to_owned()] };
+    let notes = about_values.into_iter().chain(ignored(manifest));
     notes.chain(arguments.addresses.warning()).for_each(|note| emit(&lines, Line::Event(Event::Note(note))));
     let event_lines = lines.clone();
     let cluster = Cluster::launch(manifest, options, move |event| emit(&event_lines, Line::Event(event)))

@@ -5,6 +5,7 @@ mod archive;
 mod benchmarks;
 mod documents;
 mod mqtt_commands;
+mod new_defaults;
 mod secured;
 mod shared_console;
 

@@ -114,7 +114,12 @@ pub use storage::{AccessMode, LostVolume, Storage, StorageType, WhenFull, WhenSc
     printcolumn(name = "INSYNC", type_ = "integer", json_path = ".status.brokers.inSyncMembers"),
     printcolumn(name = "VERSION", type_ = "string", json_path = ".status.version"),
     printcolumn(name = "AGE", type_ = "date", json_path = ".metadata.creationTimestamp"),
-    printcolumn(name = "MODE", type_ = "string", json_path = ".spec.brokers.replication.mode", priority = 1),
+    printcolumn(
+        name = "MODE",
+        type_ = "string",
+        json_path = ".status.effective.replicationMode",
+        priority = 1
+    ),
     printcolumn(name = "LEADER", type_ = "string", json_path = ".status.controllers.leader", priority = 1),
     printcolumn(
         name = "MESSAGE",
@@ -205,7 +210,7 @@ pub struct ClusterSpec {
     /// One Service per broker group that always points to its master. Live.
     #[serde(default)]
     pub master_service: ToggleOff,
-    /// TLS settings; if absent, connections are not encrypted.
+    /// TLS settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
     /// Access control.

@@ -15,6 +15,7 @@ use crate::cluster::RocketMQCluster;
 use crate::crd::cel::rules;
 use crate::defaults::{fill, filled};
 use crate::parse::to_yaml;
+use crate::safe_defaults;
 
 /// The JSON pointer to the schema within the definition.
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
@@ -38,6 +39,7 @@ fn generate(adapt_spec: fn(&mut Value)) -> Value {
         // Only the spec needs defaults from the API server.
         if let Some(spec) = schema.pointer_mut("/properties/spec") {
             add_empty_objects(spec);
+            safe_defaults::remove_from_schema(spec);
         }
         adjust_nullable(schema);
         require_storage(schema);

@@ -7,6 +7,7 @@ use settings::features::{self, Feature};
 
 use crate::cluster::{ClusterSpec, FlushMode, ReplicationMode, WhenFull};
 use crate::resolve::{Effective, EffectiveControllers};
+use crate::versions::is_before_1;
 
 /// Expired segments are deleted immediately from this many percentage points below the forced cleanup threshold.
 const CLEANUP_MARGIN_PERCENT: u32 = 10;
@@ -14,7 +15,7 @@ const CLEANUP_MARGIN_PERCENT: u32 = 10;
 pub const WRITE_STOP_MARGIN_PERCENT: u32 = 5;
 
 /// The broker setting behind `brokers.storage.whenFull`.
-pub(crate) const CLEAN_FORCIBLY: &str = settings::broker::cleanFileForciblyEnable.name;
+pub const CLEAN_FORCIBLY: &str = settings::broker::cleanFileForciblyEnable.name;
 
 /// The kind of server that a member is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -102,9 +103,9 @@ pub fn broker(
         ("slaveReadEnable", brokers.slave_read.to_string()),
     ];
     let mut config = brokers.config.clone();
-    // Only set if it differs from the default, because a changed static setting would restart the brokers of existing clusters.
-    if !brokers.deletes_unexpired {
-        config.insert(CLEAN_FORCIBLY.to_owned(), false.to_string());
+    // Brokers of 0.3 delete by default, and a new static setting would restart them.
+    if !brokers.deletes_unexpired || !is_before_1(&effective.version) {
+        config.insert(CLEAN_FORCIBLY.to_owned(), brokers.deletes_unexpired.to_string());
     }
     let from_mode = match role {
         Some(role) => {

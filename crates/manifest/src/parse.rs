@@ -9,6 +9,7 @@ use crate::documents::{self, Documents};
 use crate::normalize;
 use crate::null_keys;
 use crate::problem::{Problem, Problems};
+use crate::safe_defaults::{self, Existing};
 use crate::spaces;
 use crate::validate::schema;
 use crate::validate::{Validated, validate};
@@ -48,7 +49,7 @@ fn read_bundle(text: &str) -> Result<Bundle, Problems> {
     let cluster = take_cluster(&mut others)?;
     check_kind(&cluster)?;
     let documents = documents::file::collect(others, cluster["metadata"]["name"].as_str());
-    match (validate_document(cluster), documents) {
+    match (validate_document(cluster, &Existing::default()), documents) {
         (Ok(cluster), Ok(documents)) => Ok(Bundle { cluster, documents }),
         (cluster, documents) => Err(Problems(
             cluster.err().into_iter().chain(documents.err()).flat_map(|found| found.0).collect(),
@@ -56,19 +57,71 @@ fn read_bundle(text: &str) -> Result<Bundle, Problems> {
     }
 }
 
-/// Reads and validates a cluster as the API server returns it. Fields that only the server writes are ignored.
+/// Reads and validates a cluster as the API server returns it. Of the fields that only the server writes, the status
+/// decides about the defaults, and the others are ignored.
 ///
 /// # Errors
 /// All problems of the manifest, ordered by field. No input causes a panic.
 pub fn read(object: &Value) -> Result<Validated, Problems> {
+    read_existing(object, &Existing::from_status(&object["status"]))
+}
+
+/// Reads a cluster as [`read`] does, for a caller that knows more about it than its status.
+///
+/// # Errors
+/// All problems of the manifest, ordered by field. No input causes a panic.
+pub fn read_existing(object: &Value, existing: &Existing) -> Result<Validated, Problems> {
     let metadata =
         ["name", "namespace", "labels", "annotations"].map(|field| (field, &object["metadata"][field]));
-    validate_document(json!({
+    let document = json!({
         "apiVersion": API_VERSION, "kind": KIND, "metadata": Map::from_iter(
             metadata.into_iter().map(|(field, value)| (field.to_owned(), value.clone())),
         ),
         "spec": object["spec"],
-    }))
+    });
+    validate_document(document, existing)
+}
+
+impl Validated {
+    /// Returns the cluster as JSON, without the defaults that depend on the version.
+    pub fn as_written(&self) -> Value {
+        let mut cluster = json!(self.cluster);
+
+        // In reverse, so that `spec.tls` goes after the field within it.
+        for field in self.omitted.iter().rev() {
+            field.set(&mut cluster["spec"], Value::Null);
+        }
+        cluster
+    }
+
+    /// Resolves the omitted fields of a manifest from a file again, for a cluster that exists.
+    ///
+    /// # Errors
+    /// The manifest contradicts the defaults of that cluster.
+    pub fn for_existing(&self, existing: &Existing) -> Result<Validated, Problems> {
+        let mut resolved = read_existing(&self.as_written(), existing)?;
+        resolved.kubernetes_problems.clone_from(&self.kubernetes_problems);
+        Ok(resolved)
+    }
+
+    /// Returns what `kubectl apply` of this manifest makes of a `stored` cluster. A value that 0.3 stored as a default
+    /// stays, because kubectl removes only what an earlier file named.
+    ///
+    /// # Errors
+    /// The manifest contradicts the values that stay.
+    pub fn applied_to(&self, stored: &Value, existing: &Existing) -> Result<Validated, Problems> {
+        let last_applied = stored["metadata"]["annotations"][null_keys::LAST_APPLIED].as_str();
+        let last_applied: Value =
+            last_applied.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+
+        let mut cluster = self.as_written();
+        for field in self.omitted.iter().filter(|field| field.get(&last_applied["spec"]).is_none()) {
+            if let Some(value) = field.get(&stored["spec"]).filter(|value| !value.is_object()) {
+                field.set(&mut cluster["spec"], value.clone());
+            }
+        }
+        read_existing(&cluster, existing)
+    }
 }
 
 /// Returns the unknown keys that `kubectl apply` dropped from a cluster on its way to the API server.
@@ -107,13 +160,18 @@ pub fn read_common_metadata(spec: &Value) -> Option<CommonMetadata> {
     read(&json!({ "metadata": { "name": "metadata" }, "spec": spec })).ok()?.cluster.spec.common_metadata
 }
 
-fn validate_document(mut document: Value) -> Result<Validated, Problems> {
+fn validate_document(mut document: Value, existing: &Existing) -> Result<Validated, Problems> {
     let spec = &mut document["spec"];
     normalize::amounts(crd::spec_schema(), spec);
     normalize::config_values(spec);
     let mut problems = schema::check_and_repair(&mut document);
+    let omitted = safe_defaults::fill(&mut document["spec"], existing);
+
     match serde_json::from_value::<RocketMQCluster>(document).map(validate) {
-        Ok(Ok(validated)) if problems.0.is_empty() => return Ok(validated),
+        Ok(Ok(mut validated)) if problems.0.is_empty() => {
+            validated.omitted = omitted;
+            return Ok(validated);
+        }
         Ok(validated) => problems.add_unrelated(validated.err().unwrap_or_default()),
         Err(error) => problems.add("", format!("read the manifest: {error}")),
     }

@@ -26,7 +26,9 @@ objects of the cluster are named after it.
 `Mi`, `Gi`, `Ti`, `Pi`, `Ei`, `k`, `M`, `G`, `T`, `P` or `E`: `10Gi`; `10GiB` and a plain number are read too. Lists and maps have at most 64 entries unless a bound is given.
 
 **Defaults.** The API server stores a default in each new object, which then keeps it. A default marked *not stored* is a tuning value that
-the operator applies, so a later release can [improve it](stability.md#defaults).
+the operator applies, so a later release can [improve it](stability.md#defaults). The defaults of `replicasPerGroup`, `replication.mode`,
+`flush.mode`, `whenFull`, `acl.enabled` and TLS are not stored either: they [follow the cluster's version](stability.md#defaults), and
+`status.effective` shows them.
 
 **Change** is the effect of changing the field on a running cluster:
 

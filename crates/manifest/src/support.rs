@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use crate::crd;
 use crate::defaults::filled;
 use crate::problem::{Problem, Problems, child};
+use crate::safe_defaults::Field;
 use crate::validate::{Validated, validate};
 
 /// Field names that are reserved for future features, each with the reason why it is rejected.
@@ -104,6 +105,10 @@ impl Validated {
         }
         let mut validated = validate(cluster)?;
         validated.kubernetes_problems.clear();
+
+        // A listener keeps its mode, although it has lost the type that the default came from.
+        validated.omitted = self.omitted.clone();
+        validated.omitted.retain(|field| !matches!(field, Field::ListenerTls(_)));
         Ok(validated)
     }
 }
@@ -239,7 +244,7 @@ spec:
             (
                 "spec.listeners",
                 json!({ "listeners": [
-                { "name": "internal", "type": "PodService", "port": 10911, "tls": { "mode": "Disabled" } },
+                { "name": "internal", "type": "PodService", "port": 10911, "tls": {} },
             ] }),
                 &[],
             ),

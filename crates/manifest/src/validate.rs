@@ -8,12 +8,14 @@ pub(crate) mod embedded;
 pub(crate) mod kubernetes;
 pub(crate) mod listeners;
 pub(crate) mod memory;
+pub(crate) mod omissions;
 pub(crate) mod pod_template;
 pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod unused;
 pub(crate) mod update;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kube::core::ObjectMeta;
@@ -27,6 +29,7 @@ use crate::config_keys::{
 };
 use crate::members::CLEAN_FORCIBLY;
 use crate::problem::{Problem, Problems};
+use crate::safe_defaults::Field;
 use crate::support::only_on_kubernetes;
 use crate::units::{ByteSize, parse_duration, parse_quantity};
 use crate::versions::{CURRENT, is_version};
@@ -43,12 +46,21 @@ const MIN_CATCH_UP_RATE: ByteSize = ByteSize(64 << 10);
 const MAX_CATCH_UP_RATE: ByteSize = ByteSize(64 << 30);
 
 /// A manifest that passed validation.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct Validated {
     pub(crate) cluster: RocketMQCluster,
     times: Times,
     kubernetes_only_paths: Vec<String>,
     pub(crate) kubernetes_problems: Vec<Problem>,
+    /// The fields that have the default of the cluster's version.
+    pub(crate) omitted: BTreeSet<Field>,
+}
+
+/// A value that is written out equals the same value by default.
+impl PartialEq for Validated {
+    fn eq(&self, other: &Validated) -> bool {
+        self.cluster == other.cluster && self.kubernetes_problems == other.kubernetes_problems
+    }
 }
 
 /// The parsed durations that govern rollouts, scaling and certificate renewal.
@@ -133,7 +145,7 @@ impl Validated {
         memory::check(&self.cluster.spec)
     }
 
-    /// Returns the manifest as it was read.
+    /// Returns the manifest with its defaults.
     pub fn cluster(&self) -> &RocketMQCluster {
         &self.cluster
     }
@@ -169,6 +181,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
                 times,
                 kubernetes_only_paths: only_on_kubernetes(&spec),
                 kubernetes_problems,
+                omitted: BTreeSet::new(),
             })
         }
         _ => Err(problems.sorted()),

@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
 use manifest::versions::is_version;
-use manifest::{Effective, Validated, resolve};
+use manifest::{Effective, Existing, Validated, resolve};
 
 use crate::access::Record;
 use crate::labels::{FINALIZER, Part};
@@ -54,7 +54,7 @@ impl<'a> Desired<'a> {
         let access = secret.filter(|secret| !secret.foreign).and_then(|secret| Record::read(&secret.json));
         let mut effective = resolve(validated);
         if validated.cluster().spec.version.is_none() {
-            effective.version = pinned_version(observed, &names).unwrap_or(effective.version);
+            effective.version = pinned_version(observed).unwrap_or(effective.version);
         }
         Desired { validated, effective, names, observed, access, now }
     }
@@ -169,9 +169,20 @@ impl<'a> Desired<'a> {
     }
 }
 
+/// Returns what the defaults of a cluster's manifest depend on.
+pub fn existing(observed: &Observed) -> Existing {
+    let names = Names::without_domain(&observed.cluster.name, &observed.cluster.namespace);
+    let controllers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, names.controllers()));
+    let has_controllers =
+        controllers.is_some_and(|set| !set.foreign) || observed.cluster.status.controllers.is_some();
+
+    Existing { version: pinned_version(observed), has_controllers }
+}
+
 /// Returns the version of a cluster whose manifest names none. It is read from the labels of objects that every change of
 /// version updates, because a restore from a backup loses the status. A new cluster gets the operator's version.
-fn pinned_version(observed: &Observed, names: &Names) -> Option<String> {
+fn pinned_version(observed: &Observed) -> Option<String> {
+    let names = Names::without_domain(&observed.cluster.name, &observed.cluster.namespace);
     let labelled = [(Kind::StatefulSet, names.name_servers()), (Kind::Secret, names.internal_secret())];
     let objects =
         labelled.into_iter().filter_map(|(kind, name)| observed.objects.get(&ObjectRef::new(kind, name)));

@@ -15,9 +15,9 @@ use crate::observed::{
 };
 use crate::plan;
 use crate::resources::broker_services::can_redirect;
-use crate::status::conditions::security::gaps;
 use crate::step::{Action, MIGRATION_EVENT, START_TIMEOUT, Step, WaitReason, Waiting};
 use crate::time::elapsed;
+use crate::weaknesses::{self, sentence_with_patch};
 use simulator::Simulator;
 
 pub mod archive;
@@ -46,7 +46,7 @@ pub struct DryRun {
     pub pauses: Vec<Pause>,
     /// Waits that remain at the end: they need an administrator, or they timed out.
     pub waiting: Vec<Waiting>,
-    /// Limitations of failover, TLS and access control in this cluster.
+    /// Limitations of durability, failover, TLS and access control in this cluster.
     pub limits: Vec<String>,
     /// The observed state at the end.
     pub after: Observed,
@@ -149,13 +149,17 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
         simulator.advance(interval);
     }
 
-    let gaps = gaps(&validated.cluster().spec).unwrap_or_default();
+    let spec = &validated.cluster().spec;
+    let weaknesses = [weaknesses::of_durability(spec), weaknesses::of_security(spec)];
+    let weaknesses =
+        Vec::from_iter(weaknesses.iter().filter_map(|found| sentence_with_patch(validated, found)));
+
     let Recorder { timeline, pauses, .. } = recorder;
     DryRun {
         timeline,
         pauses,
         waiting,
-        limits: [exposure::warnings(&validated.cluster().spec), limits(validated), gaps].concat(),
+        limits: [exposure::warnings(&validated.cluster().spec), limits(validated), weaknesses].concat(),
         after: simulator.observed(),
     }
 }
@@ -173,16 +177,9 @@ fn limits(validated: &Validated) -> Vec<String> {
         )
     });
 
-    let of_min_in_sync = match controllers.min_in_sync_replicas {
-        min_in_sync if min_in_sync == effective.brokers.replicas_per_group => Some(
-            "minInSyncReplicas equals replicasPerGroup: a broker group accepts no messages while any \
-             replica is unavailable",
-        ),
-        1 => Some(
-            "minInSyncReplicas is 1: a master that has lost its slaves acknowledges unreplicated messages",
-        ),
-        _ => None,
-    };
+    let of_min_in_sync = (controllers.min_in_sync_replicas == effective.brokers.replicas_per_group).then_some(
+        "minInSyncReplicas equals replicasPerGroup: a broker group accepts no messages while any replica is unavailable",
+    );
     let alone = (controllers.replicas == 1)
         .then_some("there is one controller: no failover is possible while it is unavailable");
 

@@ -19,7 +19,7 @@
 //! | `topology` | what the cluster should consist of at this moment |
 //! | `records` | what the status records before any step depends on it |
 //! | `running` | the observed state, looked up by broker group and member |
-//! | `desired`, `reasons` | the input of every decision; the meaning and remedy of each reason |
+//! | `desired`, `reasons`, `weaknesses` | the input of every decision; the meaning and remedy of each reason; values below the safe defaults |
 //! | `step` | the output: steps and waits |
 //! | `access`, `documents`, `queue_lists`, `old_version` | the access Secret; topics, consumer groups and users; fixed queue lists; unsupported versions |
 //! | `observed` | what Kubernetes and the members report |
@@ -53,11 +53,13 @@ pub mod status;
 pub mod step;
 mod time;
 mod topology;
+pub mod weaknesses;
 
 pub use decisions::closed_services::open_closed_services;
 pub use decisions::differences::{difference_hash, same_quantity};
 pub use decisions::service_redirect::{Redirect, failover_redirects};
 pub use decisions::window::closed_window;
+pub use desired::existing;
 pub use k8s_openapi::jiff::Timestamp;
 pub use plan::{objects, plan};
 pub use resources::child::add_common_metadata;

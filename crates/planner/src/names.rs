@@ -53,6 +53,11 @@ impl Names {
         }
     }
 
+    /// Returns the names of a cluster whose manifest has not been read yet. They must not be used for host names.
+    pub(crate) fn without_domain(cluster: &str, namespace: &str) -> Names {
+        Names { cluster: cluster.to_owned(), namespace: namespace.to_owned(), domain: String::new() }
+    }
+
     /// Whether `name` is that of a StatefulSet, Deployment, DaemonSet or budget of this cluster.
     pub(crate) fn is_of_part(&self, name: &str) -> bool {
         let stateless =

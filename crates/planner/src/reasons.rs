@@ -171,7 +171,8 @@ pub const REASONS: &[(&str, &[&str])] = &[
         "StorageResized",
         &["Matches", "ResizePending", "FileSystemResizePending", "ExpansionUnsupported", "ShrinkRefused"],
     ),
-    ("Secured", &["Protected", "PartlyOpen", "Securing", "SecretMissing", "SecretUnusable"]),
+    ("Durable", &["KeepsMessages", "MayLoseMessages"]),
+    ("Secured", &["Authenticated", "Protected", "PartlyOpen", "Securing", "SecretMissing", "SecretUnusable"]),
     (
         "CertificatesValid",
         &["Valid", "Expiring", "CARotation", "Securing", "SecretMissing", "SecretUnusable"],
@@ -363,8 +364,13 @@ pub const MANUAL: &[Reason] = &[
         "AsyncReplication",
         "A master acknowledges a message before its slaves have it. If the master's disk is lost, messages that were \
          not yet replicated are lost.",
-        "Nothing, if that is what you want. Otherwise set `brokers.replication.mode: Sync`. The change is live and \
-         needs at least two replicas per broker group.",
+        "Nothing, if that is what you want. Otherwise apply the patch that the condition `Durable` shows.",
+    ),
+    entry(
+        "Authenticated",
+        "Clients must authenticate. Servers use TLS among themselves and on listeners that leave Kubernetes. Clients \
+         inside Kubernetes may use TLS.",
+        "Nothing.",
     ),
     entry(
         "AwaitingApproval",
@@ -608,6 +614,11 @@ pub const MANUAL: &[Reason] = &[
         "Fix the fields that the message names, and apply it again. `gantry plan FILE --live` checks before you apply.",
     ),
     entry(
+        "KeepsMessages",
+        "A message is acknowledged when it is on the disks of two replicas, and is kept until it is consumed.",
+        "Nothing.",
+    ),
+    entry(
         "LastWritableGroup",
         "The last writable broker group would be removed.",
         "Set `brokers.groups` to 1 or more. To stop everything and keep the volumes, set `stopped: true`.",
@@ -643,6 +654,12 @@ pub const MANUAL: &[Reason] = &[
         "Nothing the first time. If it recurs on the same pod, replace its disk.",
     ),
     entry("Matches", "The volumes match the manifest.", "Nothing."),
+    entry(
+        "MayLoseMessages",
+        "A value in the manifest lets a power cut, a lost disk or a full disk lose acknowledged messages. A cluster that \
+         0.3 created has such values too. The message names them.",
+        "Nothing, if that is what you want. Otherwise apply the patch in the message. `gantry plan` previews the change.",
+    ),
     entry(
         "MemberNotReady",
         "A broker, controller, proxy, gateway or console pod is not ready. The other pods keep working.",
@@ -777,9 +794,10 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "PartlyOpen",
-        "TLS and access control match the manifest, but it allows unencrypted or unauthenticated access. The message \
-         lists where.",
-        "Nothing, if that is what you want. Otherwise change the fields that the message names; no pod restarts.",
+        "A value in the manifest admits clients without credentials, or plain text where the default uses TLS. A \
+         cluster that 0.3 created has such values too. The message names them.",
+        "Nothing, if that is what you want. Otherwise prepare the clients, and apply the patch in the message; no pod \
+         restarts.",
     ),
     entry(
         "Paused",
@@ -931,7 +949,7 @@ pub const MANUAL: &[Reason] = &[
         "SingleReplica",
         "Each broker group has one replica. If its disk is lost, its messages are lost. While it restarts, the broker \
          group accepts no messages.",
-        "Nothing, if that is what you want. Otherwise set `brokers.replicasPerGroup` to 2 or more.",
+        "Nothing, if that is what you want. Otherwise apply the patch that the condition `Durable` shows.",
     ),
     entry(
         "SpecIgnored",
@@ -1117,7 +1135,7 @@ kubectl get pods -n gantry-system
 ";
 
 /// The question that each condition addresses, for the troubleshooting page.
-const QUESTIONS: [(&str, &str); 16] = [
+const QUESTIONS: [(&str, &str); 17] = [
     ("SpecAccepted", "Can the manifest be applied?"),
     (
         "Ready",
@@ -1137,8 +1155,12 @@ const QUESTIONS: [(&str, &str); 16] = [
     ),
     ("ScaleIn", "Have the surplus broker groups been removed? Only after a scale-in was requested"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),
-    ("Secured", "Is all traffic encrypted, and must clients authenticate? Only with `tls` or `acl.enabled`"),
-    ("CertificatesValid", "Do the servers have certificates that are not about to expire? Only with `tls`"),
+    (
+        "Durable",
+        "Do acknowledged messages survive a power cut, a lost disk and a full disk, with the values in effect?",
+    ),
+    ("Secured", "Must clients authenticate, and is TLS at least as strict as by default?"),
+    ("CertificatesValid", "Do the servers have certificates that are not about to expire?"),
     (
         "Stuck",
         "Is the cluster blocked by something that waiting does not fix? `False` for its first minute, absent otherwise",

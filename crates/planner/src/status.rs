@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use manifest::BrokerRole;
 use manifest::cluster::status::{
-    ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MAX_DOUBTFUL_VOLUMES,
-    MAX_WARNINGS, MemberStatus, MemberWarning, NameServersStatus, OperatorStatus, RolloutStatus,
-    StorageStatus, TopicsStatus,
+    ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, EffectiveStatus, GroupState, GroupStatus,
+    MAX_DOUBTFUL_VOLUMES, MAX_WARNINGS, MemberStatus, MemberWarning, NameServersStatus, OperatorStatus,
+    RolloutStatus, StorageStatus, TopicsStatus,
 };
-use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
+use manifest::cluster::{FlushMode, ReplicationMode, Stateless, WhenFull};
 use protocol::reasons::Warning;
 
 use crate::decisions::key_moves;
@@ -109,6 +109,11 @@ pub(crate) fn status(
         conditions,
         version: if settled { Some(version.clone()) } else { before.version.clone() },
         target_version: (!settled && before.version.as_ref() != Some(version)).then(|| version.clone()),
+        effective: if outcome.rejections.is_empty() {
+            Some(effective(desired))
+        } else {
+            before.effective.clone()
+        },
         endpoints: endpoints(desired, outcome.listed),
         name_servers: NameServersStatus { replicas: to_i32(set), ready: to_i32(ready) },
         controllers: failover::controllers(desired, observed_members, outcome),
@@ -134,6 +139,25 @@ pub(crate) fn status(
             image_prefix: Some(observed.operator.image_prefix.clone()),
             pull_secrets: observed.operator.pull_secrets.clone(),
         },
+    }
+}
+
+fn effective(desired: &Desired) -> EffectiveStatus {
+    let spec = desired.spec();
+    let deletes_unread = desired.effective.brokers.deletes_unexpired;
+
+    EffectiveStatus {
+        replicas_per_group: spec.brokers.replicas_per_group,
+        replication_mode: spec.brokers.replication.mode,
+        flush_mode: spec.brokers.flush.mode,
+        when_full: if deletes_unread { WhenFull::DeleteOldest } else { WhenFull::RejectSends },
+        acl_enabled: spec.acl.enabled,
+        internal_tls: spec.tls.as_ref().map(|tls| tls.internal).unwrap_or_default(),
+        listener_tls: spec
+            .listeners
+            .iter()
+            .map(|listener| (listener.name.clone(), listener.tls.mode))
+            .collect(),
     }
 }
 

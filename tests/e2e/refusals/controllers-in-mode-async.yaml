@@ -5,4 +5,5 @@ metadata: { name: controllers-in-mode-async }
 spec:
   controllers: { replicas: 3 }
   brokers:
+    replication: { mode: Async }
     storage: { size: 10Gi }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifest::Validated;
+use manifest::{FieldChange, RocketMQCluster, Validated};
 use members::{ProbeResults, RemoteMembers, Secret};
 use planner::step::WaitReason;
+use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -49,7 +50,9 @@ impl Runner {
         let (persisted, note) = state_file::load(&data, &local_manifest)?;
         note.into_iter().for_each(|note| listener(Event::Note(note)));
         let progress = ProgressReporter::new(&persisted, local_manifest.cluster());
+        let previous = persisted.manifest.clone();
         let model = ClusterModel::new(local_manifest, persisted, now()).map_err(rejected)?;
+        changes_since(previous, model.manifest()).into_iter().for_each(|note| listener(Event::Note(note)));
         let layout = HostLayout {
             data: data.path.clone(),
             offset: options.port_offset,
@@ -149,4 +152,18 @@ impl Runner {
             Err(why) => self.note(why),
         }
     }
+}
+
+/// Describes how the manifest differs from that of the previous run. An unchanged file can differ too, by new defaults.
+fn changes_since(previous: Option<RocketMQCluster>, manifest: &Validated) -> Vec<String> {
+    let Some(previous) = previous.and_then(|previous| manifest::validate(previous).ok()) else {
+        return Vec::new();
+    };
+    let changes = manifest::changes(&previous.with_current_version(), manifest);
+
+    let shown = |value: Option<Value>| value.map_or_else(|| "unset".to_owned(), |value| value.to_string());
+    let describe = |FieldChange { path, before, after, .. }| {
+        format!("changed since the last run: {path}: {} -> {}", shown(before), shown(after))
+    };
+    changes.into_iter().map(describe).collect()
 }

@@ -27,7 +27,7 @@ pub struct Brokers {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 0, max = 999)), extend("x-kubernetes-list-type" = "set"))]
     pub group_indexes: Vec<i32>,
-    /// Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged.
+    /// Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 3. Staged.
     #[schemars(range(min = 1, max = 5))]
     pub replicas_per_group: i32,
     /// Indexes of the broker groups to remove first when `groups` decreases. Default: the highest. Operator.
@@ -83,8 +83,8 @@ pub struct Replication {
     /// How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and
     /// acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once
     /// `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails,
-    /// and it acknowledges once all in-sync replicas have stored the message. Default: `Async`. Live between `Async`
-    /// and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted.
+    /// and it acknowledges once all in-sync replicas have stored the message. Default: `Controller`; `Async` with one
+    /// replica or `EmptyDir`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted.
     pub mode: ReplicationMode,
     /// How many replicas, the master included, store a message before it is acknowledged: 2 to 5, at most
     /// `replicasPerGroup`; only with mode `Sync`. Default: 2. Live.
@@ -126,7 +126,7 @@ pub enum ReplicationMode {
 pub struct Flush {
     /// Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a
     /// process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default:
-    /// `Async`. Live.
+    /// `Sync`; `Async` with `EmptyDir`. Live.
     pub mode: FlushMode,
     /// How often an `Async` broker flushes, a duration between 1ms and 60s. Default: `500ms`. Live.
     #[schemars(schema_with = "schema::duration")]

@@ -82,7 +82,8 @@ pub struct Advertised {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ListenerTls {
-    /// Whether clients may or must use TLS. Default: `Disabled`. Live.
+    /// Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`,
+    /// otherwise `Required`. Live.
     pub mode: TlsMode,
 }
 

@@ -24,7 +24,7 @@ pub struct Tls {
     pub renew_before: String,
     /// Whether clients may or must present a certificate. Default: `None`. Live.
     pub client_auth: ClientAuth,
-    /// Whether connections between servers use TLS. Default: `Disabled`. Staged.
+    /// Whether connections between servers use TLS. Default: `Required`. Staged.
     pub internal: InternalTls,
     /// Further DNS names and IP addresses for the certificate, such as `mq.example.com` or `*.mq.example.com`. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -167,7 +167,7 @@ pub enum InternalTls {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Acl {
-    /// Whether clients must authenticate. Default: false. Live.
+    /// Whether clients must authenticate. Default: true. Live.
     pub enabled: bool,
     /// Whether unauthorized requests are rejected (`Enforce`), or logged, counted and served (`Report`). Default:
     /// `Enforce`. Live.

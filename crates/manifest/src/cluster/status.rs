@@ -9,9 +9,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod archive;
+mod effective;
 mod topics;
 
 pub use archive::{ArchiveGroupStatus, ArchiveRole, ArchiveStatus, PrimaryActivity};
+pub use effective::EffectiveStatus;
 pub use topics::{KeyMove, MAX_LISTED_TOPICS, TopicGroups, TopicsStatus};
 
 /// The maximum length of `admissionChanges`.
@@ -32,7 +34,7 @@ pub struct ClusterStatus {
     pub observed_generation: Option<i64>,
     /// The cluster's conditions; each message names the next action.
     #[schemars(
-        length(max = 16),
+        length(max = 32),
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])
     )]
     pub conditions: Vec<Condition>,
@@ -42,6 +44,9 @@ pub struct ClusterStatus {
     /// The version that pods are being updated to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_version: Option<String>,
+    /// The accepted values of the fields whose defaults follow the cluster's version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub effective: Option<EffectiveStatus>,
     /// The addresses that clients connect to.
     pub endpoints: Endpoints,
     /// The name servers.

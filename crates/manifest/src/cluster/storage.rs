@@ -46,7 +46,7 @@ pub struct Storage {
     pub disk_full_percent: i32,
     /// What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not;
     /// `RejectSends` deletes only consumed ones, and rejects sends if that is not enough.
-    /// Default: `DeleteOldest`. Live.
+    /// Default: `RejectSends`. Live.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_full: Option<WhenFull>,
 }

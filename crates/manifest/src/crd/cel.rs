@@ -5,6 +5,7 @@
 //! not attributes of the types, because kube's `KubeSchema` derives from a copy of the type, which fails for types with
 //! a container-level `serde(default)`.
 //!
+//! A rule cannot know the value of an omitted field of `safe_defaults.rs`, and leaves that case to the operator.
 //! CEL's `duration` knows no days, so a rule leaves a value with days to the operator.
 
 use serde_json::{Value, json};
@@ -31,7 +32,7 @@ pub(crate) enum Transition {
     Fixed,
     /// A quantity cannot decrease.
     Grows,
-    /// The field cannot change once it has this value.
+    /// The field cannot get another value once it has this one. If it is omitted, the operator keeps the value.
     Keeps(&'static str),
 }
 
@@ -49,7 +50,9 @@ impl Transition {
                 };
                 format!("!has({new}) || !has({old}) || {}.compareTo({}) >= 0", amount(&new), amount(&old))
             }
-            Transition::Keeps(value) => format!("{old} != '{value}' || {new} == '{value}'"),
+            Transition::Keeps(value) => {
+                format!("!has({old}) || !has({new}) || {old} != '{value}' || {new} == '{value}'")
+            }
         }
     }
 }
@@ -151,7 +154,7 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec",
             ".controllers",
-            "self.brokers.replication.mode == 'Controller' || !has(self.controllers)",
+            "!has(self.controllers) || !has(self.brokers.replication.mode) || self.brokers.replication.mode == 'Controller'",
             "only with brokers.replication.mode Controller; remove it",
         ),
         change(
@@ -159,18 +162,6 @@ pub(crate) fn rules() -> Vec<Rule> {
             ".brokers.replication.mode",
             Transition::Keeps("Controller"),
             "cannot change from Controller to another mode: nothing would elect masters any more",
-        ),
-        rule(
-            "spec",
-            ".acl.superUserSecretRef",
-            "!self.acl.enabled || has(self.acl.superUserSecretRef)",
-            "required with acl.enabled: the cluster cannot be administered without a super user",
-        ),
-        rule(
-            "spec",
-            ".listeners",
-            "self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)",
-            "a listener with tls.mode Permissive or Required needs spec.tls, which configures the certificate issuer",
         ),
         rule(
             "spec",
@@ -238,21 +229,22 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec.brokers",
             ".replication.mode",
-            "self.replication.mode != 'Sync' || self.replicasPerGroup >= 2",
+            "!has(self.replication.mode) || self.replication.mode != 'Sync' || !has(self.replicasPerGroup) || \
+             self.replicasPerGroup >= 2",
             "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async",
         ),
         rule(
             "spec.brokers",
             ".replication.requiredAcks",
-            "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks \
-             <= self.replicasPerGroup)",
+            "!has(self.replication.requiredAcks) || (has(self.replication.mode) && self.replication.mode == 'Sync' && \
+             (!has(self.replicasPerGroup) || self.replication.requiredAcks <= self.replicasPerGroup))",
             "only with replication.mode Sync, and at most replicasPerGroup",
         ),
         rule(
             "spec.brokers",
             ".replication.minInSyncReplicas",
-            "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && \
-             self.replication.minInSyncReplicas <= self.replicasPerGroup)",
+            "!has(self.replication.minInSyncReplicas) || ((!has(self.replication.mode) || self.replication.mode == \
+             'Controller') && (!has(self.replicasPerGroup) || self.replication.minInSyncReplicas <= self.replicasPerGroup))",
             "only with replication.mode Controller, and at most replicasPerGroup",
         ),
         fixed(
@@ -269,7 +261,7 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec.brokers",
             ".flush.mode",
-            "self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'",
+            "self.storage.type != 'EmptyDir' || !has(self.flush.mode) || self.flush.mode == 'Async'",
             "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed",
         ),
         rule(

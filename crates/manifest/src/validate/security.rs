@@ -27,10 +27,6 @@ pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
             problems.reject(&format!("spec.listeners[{index}].tls.mode"), listener.tls.mode, text);
         }
     }
-    if spec.acl.enabled && spec.acl.super_user_secret_ref.is_none() {
-        let text = "required with acl.enabled: the cluster cannot be administered without a super user";
-        problems.add("spec.acl.superUserSecretRef", text);
-    }
     if spec.acl.quotas.is_some() && !spec.acl.enabled {
         problems.add(
             "spec.acl.quotas",

@@ -148,7 +148,7 @@ fn is_allowed(transition: Transition, old: Option<&Value>, new: Option<&Value>) 
             amount(old).zip(amount(new)).is_none_or(|(old, new)| new >= old)
         }
         Transition::Keeps(value) => {
-            old.and_then(Value::as_str) != Some(value) || new.and_then(Value::as_str) == Some(value)
+            old.and_then(Value::as_str) != Some(value) || new.is_none_or(|new| new == value)
         }
     }
 }

@@ -286,10 +286,6 @@ fn invalid_cluster_settings_are_rejected() {
             ],
         ),
         (
-            spec("acl: { enabled: true }"),
-            &["spec.acl.superUserSecretRef: required with acl.enabled: the cluster cannot be administered without a super user"],
-        ),
-        (
             spec("listeners: [{ name: internal, port: 10911 }]"),
             &[
                 "spec.listeners[0].type: required, one of PodIP, PodService, NodePort, LoadBalancer, HostNetwork, Template, NodeLocal",

@@ -396,7 +396,7 @@ fn example_manifests_are_valid() {
         ("2m-2s-sync.yaml", 4, FlushMode::Async),
         ("2m-async-flush.yaml", 2, FlushMode::Async),
         ("2m-sync-flush.yaml", 2, FlushMode::Sync),
-        ("failover.yaml", 6, FlushMode::Async),
+        ("failover.yaml", 6, FlushMode::Sync),
         ("listeners.yaml", 4, FlushMode::Async),
         ("production.yaml", 9, FlushMode::Sync),
         ("quickstart.yaml", 1, FlushMode::Async),

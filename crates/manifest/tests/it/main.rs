@@ -7,5 +7,6 @@ mod good_manifests;
 mod null_keys;
 mod rejections;
 mod rules;
+mod safe_defaults;
 mod served;
 mod spaces;

@@ -27,7 +27,7 @@ fn tuning_defaults_are_not_stored_but_apply() {
 
     let failover = json!({ "onControllerLoss": "KeepServing", "unclean": "Never" });
     assert_eq!(stored["spec"]["controllers"]["failover"], failover);
-    assert_eq!(stored["spec"]["brokers"]["flush"], json!({ "mode": "Async" }));
+    assert_eq!(stored["spec"]["brokers"]["flush"], json!({}));
     assert_eq!(read(&stored).unwrap(), read(&crd::with_all_defaults(&given)).unwrap());
 }
 

@@ -16,6 +16,7 @@ mod available;
 mod capacity;
 mod degraded;
 mod disks;
+mod durable;
 mod pending;
 mod progressing;
 mod ready;
@@ -33,6 +34,8 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
         ("Progressing", view.progressing()),
         ("Degraded", view.degraded()),
         ("Redundant", view.redundant()),
+        ("Durable", view.durable()),
+        ("Secured", view.secured()),
         ("StorageResized", view.storage_resized()),
     ];
 
@@ -42,7 +45,6 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
     );
     all.extend(view.zone_redundant().map(|condition| (zones::ZONE_REDUNDANT, condition)));
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
-    all.extend(view.secured().map(|condition| ("Secured", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
     all.extend(view.archived().map(|condition| ("Archived", condition)));
 

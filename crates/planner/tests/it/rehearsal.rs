@@ -5,6 +5,7 @@ mod mqtt_home;
 mod old_versions;
 mod relays;
 mod rollbacks;
+mod safe_defaults;
 mod stateless;
 
 use manifest::Validated;

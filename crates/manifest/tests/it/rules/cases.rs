@@ -121,9 +121,7 @@ fn cluster_cases() -> Vec<Case> {
     let keep_class = "cannot change: volumes keep their class";
     let zones = "needs zoneSpread Disabled: a group in one zone cannot be spread over zones";
     let zoned = |spread: &str| json!({ "scheduling": { "zones": ["a"], "zoneSpread": spread } });
-    let tls = json!({ "tls": { "mode": "Required" } });
     let sized = |size: Value| controllers(json!({ "storage": { "size": size } }));
-    let with_tls = merged(listener("other", "NodePort", 20911), &tls);
     vec![
         change(
             "cannot change: clients and stored data know the cluster by it",
@@ -133,22 +131,12 @@ fn cluster_cases() -> Vec<Case> {
         case(
             "only with brokers.replication.mode Controller; remove it",
             controllers(json!({})),
-            json!({ "controllers": {} }),
+            merged(replication(json!({ "mode": "Async" })), &json!({ "controllers": {} })),
         ),
         change(
             "cannot change from Controller to another mode: nothing would elect masters any more",
             [json!({}), replication(json!({ "mode": "Controller" }))],
-            [replication(json!({ "mode": "Controller" })), json!({})],
-        ),
-        case(
-            "required with acl.enabled: the cluster cannot be administered without a super user",
-            json!({ "acl": { "enabled": true, "superUserSecretRef": { "name": "s" } } }),
-            json!({ "acl": { "enabled": true } }),
-        ),
-        case(
-            "a listener with tls.mode Permissive or Required needs spec.tls, which configures the certificate issuer",
-            merged(listeners(std::slice::from_ref(&with_tls)), &json!({ "tls": {} })),
-            listeners(&[with_tls]),
+            [replication(json!({ "mode": "Controller" })), replication(json!({ "mode": "Async" }))],
         ),
         case(
             "one listener must be named internal and have type PodIP, PodService, NodeLocal or HostNetwork",
@@ -226,7 +214,7 @@ fn cluster_cases() -> Vec<Case> {
         case(
             "only with replication.mode Sync, and at most replicasPerGroup",
             replication(json!({ "mode": "Sync", "requiredAcks": 2 })),
-            replication(json!({ "mode": "Sync", "requiredAcks": 3 })),
+            brokers(json!({ "replicasPerGroup": 2, "replication": { "mode": "Sync", "requiredAcks": 3 } })),
         ),
         case(
             "only with replication.mode Sync, and at most replicasPerGroup",
@@ -236,7 +224,7 @@ fn cluster_cases() -> Vec<Case> {
         case(
             "only with replication.mode Controller, and at most replicasPerGroup",
             replication(json!({ "mode": "Controller", "minInSyncReplicas": 2 })),
-            replication(json!({ "mode": "Controller", "minInSyncReplicas": 3 })),
+            brokers(json!({ "replicasPerGroup": 2, "replication": { "minInSyncReplicas": 3 } })),
         ),
         change(
             "cannot change: clients and stored data know groups by it",

@@ -1,32 +1,40 @@
-//! The conditions for TLS and access control. They are absent if the cluster uses neither.
+//! The conditions for TLS and access control.
 
 use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::TlsMode;
 use manifest::cluster::status::Certificate;
-use manifest::cluster::{AclPolicy, ClientAuth, ClusterSpec, Enforcement, InternalTls, TlsMode};
 
 use super::{ConditionState, View, state};
 use crate::access::{Chain, MEMBER, SERVER};
 use crate::desired::Desired;
 use crate::step::WaitReason;
+use crate::weaknesses;
 
 const SECRET_REASONS: [WaitReason; 2] = [WaitReason::SecretMissing, WaitReason::SecretUnusable];
 
 impl View<'_, '_> {
-    pub(super) fn secured(&self) -> Option<ConditionState> {
-        let gaps = gaps(self.desired.spec())?;
+    pub(super) fn secured(&self) -> ConditionState {
+        let spec = self.desired.spec();
         if let Some(waiting) = self.waiting(&SECRET_REASONS).or_else(|| self.waiting(&[WaitReason::Securing]))
         {
-            return Some(state("False", waiting.reason.as_str(), waiting.message.clone()));
+            return state("False", waiting.reason.as_str(), waiting.message.clone());
         }
 
-        let modes = crate::decisions::access::wanted(self.desired.spec());
+        let modes = crate::decisions::access::wanted(spec);
+        let has_nothing_to_apply = spec.tls.is_none() && !spec.acl.enabled;
         let is_applied =
             self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);
-        Some(match (is_applied, gaps.is_empty()) {
-            (false, _) => state("False", "Securing", "not all servers run as spec.tls and spec.acl say"),
-            (true, false) => state("False", "PartlyOpen", gaps.join("; ")),
-            (true, true) => state("True", "Protected", modes.to_string()),
-        })
+        if !is_applied && !has_nothing_to_apply {
+            return state("False", "Securing", "not all servers run as spec.tls and spec.acl say");
+        }
+
+        let always_requires_tls =
+            spec.listeners.iter().all(|listener| listener.tls.mode == TlsMode::Required);
+        match self.describe(&weaknesses::of_security(spec)) {
+            Some(text) => state("False", "PartlyOpen", text),
+            None if always_requires_tls => state("True", "Protected", modes.to_string()),
+            None => state("True", "Authenticated", modes.to_string()),
+        }
     }
 
     pub(super) fn certificates_valid(&self) -> Option<ConditionState> {
@@ -57,47 +65,6 @@ impl View<'_, '_> {
             state("True", "Valid", end)
         })
     }
-}
-
-/// Describes the security gaps of a manifest. Returns `None` if it has neither TLS nor access control.
-pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
-    let tls = spec.tls.as_ref();
-    let acl = &spec.acl;
-
-    let plain = spec.listeners.iter().filter(|listener| listener.tls.mode != TlsMode::Required).map(|listener| {
-        format!(
-            "listener {} allows plain text: whoever can read its network can read messages and replay requests",
-            listener.name
-        )
-    });
-
-    let allows_plain_passwords =
-        spec.gateway.config.get("allowPlainPasswords").is_some_and(|value| value == "true");
-    let others = [
-        (
-            spec.gateway.enabled && tls.is_none() && !allows_plain_passwords,
-            "no client can log in at the gateway, which accepts passwords only over TLS: set spec.tls",
-        ),
-        (
-            tls.is_none_or(|tls| tls.internal == InternalTls::Disabled),
-            "spec.tls.internal is Disabled: servers accept plain text from each other",
-        ),
-        (
-            !acl.enabled && tls.is_none_or(|tls| tls.client_auth != ClientAuth::Required),
-            "spec.acl.enabled is false: any client that connects may do everything",
-        ),
-        (
-            acl.enabled && acl.enforcement == Enforcement::Report,
-            "spec.acl.enforcement is Report: requests without permission are logged, and served",
-        ),
-        (
-            acl.enabled && acl.default_policy == AclPolicy::Allow,
-            "spec.acl.defaultPolicy is Allow: every user may do whatever no policy denies",
-        ),
-    ];
-
-    let others = others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
-    (tls.is_some() || acl.enabled).then(|| plain.chain(others).collect())
 }
 
 /// Returns the status entries of the members' certificates.

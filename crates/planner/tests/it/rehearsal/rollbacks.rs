@@ -12,7 +12,13 @@ use super::{manifest, now, restarts};
 /// Changes the version of a cluster in which the last broker uses these features. Returns the reasons for a rejection, and
 /// the number of restarts.
 fn change_version(from: &str, to: &str, features: &[Feature]) -> (Vec<String>, usize) {
-    let at = |version| manifest(&[("version", json!(version))]);
+    let at = |version| {
+        manifest(&[
+            ("version", json!(version)),
+            ("brokers.replication.mode", json!("Async")),
+            ("acl.enabled", json!(false)),
+        ])
+    };
     let mut observed = settled(&at(from), &OperatorSettings::default(), now());
     let Some(Observation::Known(broker)) = observed.members.get_mut("mq-broker-1-1") else {
         panic!("the broker does not respond")
