@@ -18,10 +18,10 @@ use protocol::requests::Fields;
 use protocol::signature::Credentials;
 use rustix::process::Signal;
 use tempfile::TempDir;
-use testkit::http;
 use testkit::ports::Slot;
 use testkit::wait::DEADLINE;
 use testkit::wait::until;
+use testkit::{http, light};
 
 use crate::command::{self, Environment};
 use crate::connection::Connection;
@@ -41,6 +41,8 @@ pub struct Cluster {
     dir: Dir,
     slot: Slot,
     small_disk: bool,
+    /// Whether edits get the light configuration too.
+    is_light: bool,
     /// Members of each broker group.
     replicas: u32,
     members: Vec<String>,
@@ -73,7 +75,8 @@ impl Cluster {
         Cluster::launch(&options.manifest(name), options.small_disk, None, &[])
     }
 
-    /// Starts the cluster of a manifest and waits until every member serves.
+    /// Starts the cluster of a manifest and waits until every member serves. Omitted fields get [`light`] values, also
+    /// in later edits.
     ///
     /// # Panics
     /// When it does not; with what it printed.
@@ -119,7 +122,8 @@ impl Cluster {
             environment = Environment::FakeClock(&clock);
         }
 
-        let mut cluster = Cluster::spawn(text, Dir::Temporary(dir), environment, arguments);
+        let mut cluster = Cluster::spawn(&light::manifest(text), Dir::Temporary(dir), environment, arguments);
+        cluster.is_light = true;
         cluster.small_disk = small_disk.is_some();
         cluster.wait_all_ready();
         cluster
@@ -136,6 +140,7 @@ impl Cluster {
             dir,
             slot,
             small_disk: false,
+            is_light: false,
             replicas: effective.brokers.replicas_per_group,
             members: planner::names::members(&effective),
             name: effective.name,
@@ -162,6 +167,7 @@ impl Cluster {
 
     /// Replaces the manifest, which `gantry up` then applies. Does not wait for that.
     pub fn edit(&mut self, text: &str) {
+        let text = &if self.is_light { light::manifest(text) } else { text.to_owned() };
         let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
         self.members = planner::names::members(&effective);
         self.replicas = effective.brokers.replicas_per_group;

@@ -30,19 +30,31 @@ pub fn manifest(name_servers: u32) -> String {
 pub struct ClusterDir {
     dir: TempDir,
     pub offset: u16,
+    /// Whether omitted fields get the light configuration instead of their defaults.
+    is_light: bool,
     _slot: Slot,
 }
 
 impl ClusterDir {
     pub fn new(text: &str) -> ClusterDir {
+        ClusterDir::create(text, true)
+    }
+
+    pub fn with_defaults(text: &str) -> ClusterDir {
+        ClusterDir::create(text, false)
+    }
+
+    fn create(text: &str, is_light: bool) -> ClusterDir {
         let slot = Slot::take();
-        let place = ClusterDir { dir: tempfile::tempdir().unwrap(), offset: slot.offset, _slot: slot };
+        let place =
+            ClusterDir { dir: tempfile::tempdir().unwrap(), offset: slot.offset, is_light, _slot: slot };
         place.edit(text);
         place
     }
 
     /// Replaces the manifest atomically, as an editor does.
     pub fn edit(&self, text: &str) {
+        let text = if self.is_light { testkit::light::manifest(text) } else { text.to_owned() };
         let new = self.dir.path().join("cluster.yaml.new");
         std::fs::write(&new, text).unwrap();
         std::fs::rename(new, self.file()).unwrap();

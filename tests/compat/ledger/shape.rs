@@ -129,6 +129,7 @@ impl Shape {
             spec["brokers"]["config"]["writeGraceMillis"] = json!("2000");
         }
 
+        testkit::light::complete(&mut spec);
         let manifest = json!({
             "apiVersion": "gantry.rs/v1", "kind": "RocketMQCluster", "metadata": { "name": "ledger" }, "spec": spec,
         });

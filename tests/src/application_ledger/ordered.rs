@@ -89,6 +89,8 @@ pub fn spec(mode: &str) -> Value {
     if mode == "Controller" {
         spec["controllers"] = json!({ "replicas": 1 });
     }
+
+    testkit::light::complete(&mut spec);
     spec
 }
 

@@ -108,7 +108,7 @@ pub fn brokers(fields: &str) -> Validated {
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ {fields} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );
-    manifest::load(&text).unwrap()
+    manifest::load(&testkit::light::manifest(&text)).unwrap()
 }
 
 pub fn one_of_each() -> Validated {

@@ -22,6 +22,7 @@ pub fn start(more: &str) -> (Up, ApiServer, ClusterDir) {
          brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );
+    let text = testkit::light::manifest(&text);
     let place = ClusterDir::new(&text);
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
