@@ -162,7 +162,7 @@ fn typed(code: RequestCode, ext: &ExtFields<'_>) {
         PutKvConfig KvConfigKey KvConfigReply KvNamespace KvNamespaceReply ClusterName BrokerName WipeWritePermReply
         AddWritePermReply DeleteTopicInNamesrv GetBrokerMemberGroup NotifyMinBrokerIdChange SyncKvConfig
         QueryConsumerOffset UpdateConsumerOffset QueueBound SearchOffset OffsetReply TimestampReply
-        PullMessage PullMessageReply SendMessageReply SendMessageBack
+        PullMessage PullMessageReply SendMessageReply SendMessageBack DecideTransaction
     }
 }
 

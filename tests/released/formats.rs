@@ -236,7 +236,7 @@ fn subscription() -> Subscription {
     let count = |messages, last_time_ms| LossCount { messages, last_time_ms };
     let inherited = Losses { deleted_unread: count(4, 1500), skipped: count(1, 2500) };
     Subscription {
-        start: Some(StartTime { time_ms: 1000, reads_older: true }),
+        start: Some(StartTime { reads_older: true, ..StartTime::at(1000) }),
         deleted_unread: Some(count(10, 2000)),
         skipped: Some(count(3, 3000)),
         inherited: vec![("b".to_owned(), inherited)],

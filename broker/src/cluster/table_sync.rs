@@ -181,7 +181,7 @@ async fn sync_groups(
 ) -> Result<SyncOutcome, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Groups);
-        let fetched = replica::groups(client).await?;
+        let fetched = replica::stored_groups(client).await?;
         let modes = replica::request_modes(client).await?;
         if link.applied.changes(Table::Groups) != before {
             continue;

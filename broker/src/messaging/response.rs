@@ -256,6 +256,7 @@ fn is_final(request: RequestCode) -> bool {
         RequestCode::ACK_MESSAGE
             | RequestCode::BATCH_ACK_MESSAGE
             | RequestCode::END_TRANSACTION
+            | RequestCode::DECIDE_TRANSACTION
             | RequestCode::GET_RESOLVED_TRANSACTIONS
     )
 }

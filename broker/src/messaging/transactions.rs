@@ -1,10 +1,12 @@
 //! Transactional messages. The *half message* is stored in a topic that consumers cannot read. Its *resolution* either
-//! delivers the message (commit) or does not (rollback, discard).
+//! delivers the message (commit) or does not (rollback). Nothing else ends a transaction, unless `transactionCheckMax`
+//! is set: the broker then *discards* it after that many checks.
 //!
 //! - [`half`]: the format of half messages; [`open`]: unresolved half messages and the planning of checks
 //! - [`resolve`]: tails the half topic and applies each resolution once; [`checks`]: transaction checks sent to
 //!   producers
-//! - [`listing`]: admin listing of open transactions; [`resume`]: restarts checks, also for a discarded transaction
+//! - [`listing`]: admin listing of open transactions; [`intervene`]: an administrator's check, commit or rollback
+//! - [`forward`]: copies old half messages to the end of the log; [`origin`]: how such a copy names its first record
 //! - [`copies`]: half messages that a client's retry has stored again; `superseded`: ends them before a check
 //! - [`proxied`]: index of the open transactions of gRPC clients
 //!
@@ -14,12 +16,14 @@
 
 pub mod checks;
 pub mod copies;
+pub mod forward;
 pub mod half;
+pub mod intervene;
 pub mod listing;
 pub mod open;
+pub mod origin;
 pub mod proxied;
 pub mod resolve;
-pub mod resume;
 mod superseded;
 
 use std::ops::Deref;

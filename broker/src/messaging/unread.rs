@@ -192,7 +192,7 @@ fn position(catalog: &Catalog, group: &str, queue: &Queue) -> io::Result<u64> {
     }
 
     match start_time::find(catalog, group, &queue.topic) {
-        Some(start @ StartTime { reads_older: false, time_ms: 1.. }) => {
+        Some(start @ StartTime { reads_older: false, time_ms: 1.., .. }) => {
             start_time::offset(catalog, queue, start).map_err(|e| io::Error::other(e.remark))
         }
         _ => Ok(0),

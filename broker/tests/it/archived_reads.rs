@@ -272,12 +272,16 @@ async fn pulls_continue_from_the_archive_into_the_disk() {
     assert_eq!(pull_all(&mut wire, "Idle", 0, ("TAG", "*")).await, messages("idle", 0..3));
     let invalid = wire.pull("T", "-1", "*", "0").await;
     assert_eq!((invalid.code, invalid.field("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, "0"));
-    // A new consumer group does not replay the archive.
+    // Of the new consumer groups, only the topic's first replays the archive.
+    let first = ask(&mut wire, RequestCode::QUERY_CONSUMER_OFFSET, "T", &[("consumerGroup", "First")]).await;
+    assert_eq!(first.field("offset"), "0");
+    let commit = [("consumerGroup", "First"), ("commitOffset", "0")];
+    ask(&mut wire, RequestCode::UPDATE_CONSUMER_OFFSET, "T", &commit).await;
     let committed =
         ask(&mut wire, RequestCode::QUERY_CONSUMER_OFFSET, "T", &[("consumerGroup", "New")]).await;
     assert_eq!(committed.code, ResponseCode::QUERY_NOT_FOUND);
-    let popped = pop(&mut wire, &[("consumerGroup", "New"), ("initMode", "1")]).await;
-    assert_eq!(popped.messages(), messages("m", 202..203));
+    let popped = pop(&mut wire, &[("consumerGroup", "New"), ("initMode", "1"), ("pollTime", "0")]).await;
+    assert_eq!((popped.code, popped.messages()), (ResponseCode::POLLING_TIMEOUT, Vec::new()));
     site.running.stop().await;
 }
 

@@ -468,6 +468,8 @@ async fn sends_overtake_cold_lookups() {
         assert_eq!(site.overtake(wire, code, &fields, b"").await.messages(), messages([0]), "{code}");
     }
 
+    // The topic's first group would start at offset 0 without a search.
+    site.server.broker.offsets.set("Established", "T", 0, 0);
     let mut queue = vec![("topic", "T"), ("queueId", "0"), ("consumerGroup", "New")];
     let earliest = site.overtake(wire, RequestCode::GET_EARLIEST_MSG_STORETIME, &queue, b"").await;
     queue.push(("timestamp", earliest.field("timestamp")));

@@ -33,6 +33,7 @@ mod sends;
 mod settings;
 mod slave_reads;
 mod slaves;
+mod starts;
 mod support;
 mod switch;
 mod tables;

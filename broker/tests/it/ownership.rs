@@ -311,8 +311,18 @@ async fn messages_of_a_deleted_topic_are_not_found_by_offset() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_user_who_may_update_its_topic_decides_a_transaction() {
+    let f = Fixture::start().await;
+    let physical = f.store(HALF_TOPIC, "x", "REAL_TOPIC=bills REAL_QID=0 PGROUP=P");
+    let fields = format!("msgId={}&commit=true", message::offset_msg_id(f.server.addr, physical as i64));
+    for (user, expected) in [("other", DENIED), ("owner", OK)] {
+        assert_eq!(f.call(user, Code::DECIDE_TRANSACTION, &fields, "").await.code, expected, "{user}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn transaction_of_a_deleted_topic_is_neither_checked_nor_kept() {
-    // The first is due for a check, the second for being discarded.
+    // The second is older than the retention time.
     for age_ms in [60_000, 365 * 86_400_000] {
         let f = Fixture::start().await;
         assert_eq!(f.send("owner", Code::SEND_MESSAGE_V2, "bills", "TRAN_MSG=true PGROUP=P").await, OK);

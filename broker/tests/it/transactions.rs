@@ -1,5 +1,6 @@
 //! Transactions as a producer and a consumer see them.
 
+use broker::messaging::retention;
 use daemon::metrics::Metrics;
 use protocol::bodies::open_transactions::OpenTransactions;
 use protocol::bodies::proxied::UnregisteredSenders;
@@ -8,6 +9,8 @@ use protocol::json::JsonBody;
 use protocol::message;
 use protocol::names::CHECK_MAX_TIME_TOPIC;
 use protocol::properties;
+use store::retention::RetentionPolicy;
+use testkit::wait::asynchronous::until_within;
 
 use crate::support::member::Member;
 use crate::support::*;
@@ -73,6 +76,66 @@ async fn silent_producer_gets_a_transaction_check() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_producer_that_does_not_know_is_checked_until_it_does() {
+    let dir = tempfile::tempdir().unwrap();
+    let fast_checks = [("transactionTimeOut", "1"), ("transactionCheckInterval", "10")];
+    let broker = Running::start(dir.path(), &fast_checks).await;
+    let (mut wire, mut producer) = (broker.connect().await, broker.connect().await);
+    producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    let half = half_offsets(&wire.put("T", "paid", HALF).await);
+    for _ in 0..18 {
+        producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    }
+
+    end(&mut wire, half.each_ref().map(String::as_str), "8").await;
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_open_transaction_outlives_its_segment_and_still_ends_by_its_first_offsets() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = [
+        ("mappedFileSizeCommitLog", "80KiB"),
+        ("maxMessageSize", "4KiB"),
+        ("transactionCheckInterval", "10"),
+    ];
+    let member = Member::start(dir.path(), &settings).await;
+    member.broker.store.set_retention(RetentionPolicy { reserved_ms: 0, ..RetentionPolicy::default() });
+    let mut wire = member.connect().await;
+    let paid = half_offsets(&wire.put("T", "paid", HALF).await);
+    let not_paid = half_offsets(&wire.put("T", "not paid", HALF).await);
+    let before = open(&mut wire, &[("maxNum", "10")]).await.halves;
+
+    // The second segment has the first copies.
+    for segments in 1..=2 {
+        for _ in 0..21 {
+            wire.put("Filler", &"x".repeat(4000), "").await;
+        }
+        until_within("retention has deleted the segment", DEADLINE, async || {
+            retention::update_hold(&member.broker);
+            wire.call(RequestCode::DELETE_EXPIRED_COMMITLOG, &[], b"").await;
+            member.broker.store.begin() >= segments * (80 << 10)
+        })
+        .await;
+    }
+    member.kill().await;
+
+    let member = Member::start(dir.path(), &settings).await;
+    let mut wire = member.connect().await;
+    let after = open(&mut wire, &[("maxNum", "10")]).await.halves;
+    let [times_before, times_after] =
+        [before, after].map(|halves| Vec::from_iter(halves.iter().map(|half| half.stored_at)));
+    assert_eq!(times_after, times_before);
+
+    for (half, resolution) in [(not_paid, "12"), (paid, "8")] {
+        let ended = end(&mut wire, half.each_ref().map(String::as_str), resolution).await;
+        assert_eq!(ended.code, ResponseCode::SUCCESS, "{ended:?}");
+    }
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+    assert_eq!(open(&mut wire, &[("maxNum", "10")]).await.halves, []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn metrics_count_transaction_outcomes() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start(dir.path(), &[]).await;
@@ -120,7 +183,7 @@ async fn admin_can_list_open_transactions_and_trigger_a_check() {
     assert_eq!(all.halves.len(), 2);
     let counted =
         |group: &str| (all.groups[group].open, all.groups[group].producers, all.groups[group].asked);
-    assert_eq!((counted("P"), counted("Q"), all.check_max), ((1, 1, 0), (1, 0, 0), 15));
+    assert_eq!((counted("P"), counted("Q"), all.check_max), ((1, 1, 0), (1, 0, 0), 0));
     let of_q = open(&mut wire, &[("maxNum", "10"), ("producerGroup", "Q")]).await;
     let half = &of_q.halves[0];
     assert_eq!((of_q.halves.len(), &*half.offset_msg_id), (1, other.field("msgId")));
@@ -189,6 +252,23 @@ async fn discarded_transaction_can_be_resumed() {
     let field =
         |name: &str| check.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
     end(&mut producer, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_ends_a_transaction_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut wire = broker.connect().await;
+    for (body, commit) in [("not paid", "false"), ("paid", "true")] {
+        let sent = wire.put("T", body, HALF).await;
+        let mut codes = Vec::new();
+        for (id, commit) in [("another", "true"), ("u", commit), ("u", "true")] {
+            let fields = [("msgId", sent.field("msgId")), ("transactionId", id), ("commit", commit)];
+            codes.push(wire.call(RequestCode::DECIDE_TRANSACTION, &fields, b"").await.code);
+        }
+        assert_eq!(codes, [ResponseCode::SYSTEM_ERROR, ResponseCode::SUCCESS, ResponseCode::SYSTEM_ERROR]);
+    }
     assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
 }
 

@@ -1,4 +1,4 @@
-//! `gantry transaction`: shows open transactions, and those that the broker discarded after too many checks.
+//! `gantry transaction`: shows and ends open transactions, and those that a broker has discarded.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,10 @@ use client::now_ms;
 use client::routes::Routes;
 use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactionsOfGroup};
 use protocol::properties::names;
+use protocol::requests::DecideTransaction;
 use serde_json::{Value, json};
 
+use crate::confirm::Confirm;
 use crate::expected::warn_if_partial;
 use crate::output::{self, Format};
 use crate::table::table;
@@ -22,7 +24,7 @@ use crate::{target, time};
 /// Maximum number of transactions scanned per broker group.
 const MAX_SCANNED: usize = 10_000;
 
-/// Shows open and discarded transactions, and triggers transaction checks.
+/// Shows open and discarded transactions, and checks, commits or rolls back one.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -58,6 +60,32 @@ enum Command {
         /// The message ID, or the offset message ID of the half message
         id: String,
     },
+    /// Delivers the message of an open or discarded transaction, in place of its producer
+    ///
+    /// First make sure that the producer's local transaction has committed. On a terminal, asks for confirmation.
+    #[command(after_help = "Examples:\n  gantry transaction commit 7F0000010B2C18B4AAC25A1F3C4D0000")]
+    Commit(Decision),
+    /// Cancels the message of an open or discarded transaction, in place of its producer
+    ///
+    /// First make sure that the producer's local transaction can no longer commit. Asks for confirmation, and needs
+    /// --yes without a terminal.
+    #[command(after_help = "Examples:\n  gantry transaction rollback 7F0000010B2C18B4AAC25A1F3C4D0000")]
+    Rollback(Decision),
+}
+
+#[derive(Args)]
+struct Decision {
+    /// The message ID, or the offset message ID of the half message
+    id: String,
+    #[command(flatten)]
+    confirm: Confirm,
+}
+
+/// How an administrator ends a transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Resolution {
+    Commit,
+    RollBack,
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -70,6 +98,12 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::List { group: Some(group), count } => list(&transactions, group, *count, format).await,
         Command::Describe { id } => describe(&routes, &transactions, id, format).await,
         Command::Check { id } => check(&routes, &transactions, id, format).await,
+        Command::Commit(decision) => {
+            decide(&routes, &transactions, decision, Resolution::Commit, format).await
+        }
+        Command::Rollback(decision) => {
+            decide(&routes, &transactions, decision, Resolution::RollBack, format).await
+        }
     }
 }
 
@@ -151,12 +185,15 @@ impl Transaction {
     fn state(&self, now_ms: i64) -> String {
         match &self.state {
             State::Open { transaction, check_max, producers: 0 } => {
-                format!("open, checked {} of {check_max} times; no producer is connected", transaction.asked)
+                format!(
+                    "open, checked {} times; no producer is connected",
+                    checks(transaction.asked, *check_max)
+                )
             }
             State::Open { transaction, check_max, .. } => {
                 format!(
-                    "open, checked {} of {check_max} times, again in {}",
-                    transaction.asked,
+                    "open, checked {} times, again in {}",
+                    checks(transaction.asked, *check_max),
                     until(transaction.next_check, now_ms)
                 )
             }
@@ -245,7 +282,7 @@ async fn count_all(transactions: &Transactions, format: Format) -> anyhow::Resul
                     broker.clone(),
                     open.open.to_string(),
                     of_open(since(open.stored_at, now)),
-                    of_open(format!("{} of {check_max}", open.asked)),
+                    of_open(checks(open.asked, *check_max)),
                     of_open(if open.producers > 0 { until(open.next_check, now) } else { "-".to_owned() }),
                     of_open(open.producers.to_string()),
                     discarded.to_string(),
@@ -287,7 +324,7 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
                 output::line(&format!("{} more; --count shows them", found.len() - shown.len()))?;
             }
             output::line(
-                "gantry transaction check ID sends a status check now, and reopens a discarded transaction",
+                "gantry transaction check ID asks a producer now; gantry transaction commit ID or rollback ID decides without one",
             )?;
         }
     }
@@ -361,18 +398,10 @@ async fn describe(
 
 async fn check(routes: &Routes, transactions: &Transactions, id: &str, format: Format) -> anyhow::Result<()> {
     let found = find_one(routes, transactions, id).await?;
-    let (info, was_open) = (found.info(), found.is_open());
-    if !was_open && !info.msg_id.is_empty() {
-        // Reopening it again would deliver the message twice.
-        let delivered = transactions.is_delivered(&found.broker_name, info.topic, info.msg_id).await?;
-        if delivered {
-            bail!(
-                "transaction {} was committed since it was discarded: topic {} has its message",
-                info.msg_id,
-                info.topic
-            );
-        }
-    }
+    let info = found.info();
+    let was_open = found.is_open();
+    ensure_undelivered(transactions, &found).await?;
+
     transactions.resume(&found.broker_name, info.offset_msg_id).await?;
     match format {
         Format::Json => output::json(&json!({
@@ -391,6 +420,86 @@ async fn check(routes: &Routes, transactions: &Transactions, id: &str, format: F
         ));
     }
     Ok(())
+}
+
+async fn decide(
+    routes: &Routes,
+    transactions: &Transactions,
+    Decision { id, confirm }: &Decision,
+    resolution: Resolution,
+    format: Format,
+) -> anyhow::Result<()> {
+    ensure_unambiguous(transactions, id).await?;
+    let found = find_one(routes, transactions, id).await?;
+    ensure_undelivered(transactions, &found).await?;
+
+    let info = found.info();
+    let subject = format!("the message of producer group {} for topic {}", info.producer_group, info.topic);
+    let result = match resolution {
+        Resolution::Commit => {
+            let warning = format!("{subject} is delivered, even if its producer has rolled back");
+            confirm.ask(&format!("Commit transaction {id}"), &[warning]).await?;
+            "committed"
+        }
+        Resolution::RollBack => {
+            let warning = format!("{subject} is never delivered, even if its producer has committed");
+            confirm.require(&format!("Roll back transaction {id}"), warning).await?;
+            "rolled back"
+        }
+    };
+
+    let header = DecideTransaction {
+        msg_id: info.offset_msg_id.into(),
+        transaction_id: Some(info.msg_id.into()),
+        commit: resolution == Resolution::Commit,
+    };
+    transactions.decide(&found.broker_name, &header).await?;
+    match format {
+        Format::Json => output::json(&json!({
+            "id": info.msg_id, "half_message": info.offset_msg_id, "broker": found.broker_name, "result": result,
+        }))?,
+        Format::Text => output::line(&format!("transaction {id} is {result}"))?,
+    }
+    Ok(())
+}
+
+/// Fails if several open half messages have an id. An application that sends one message object again keeps its id, so
+/// they may be different transactions.
+async fn ensure_unambiguous(transactions: &Transactions, id: &str) -> anyhow::Result<()> {
+    let open = transactions.open(None, MAX_SCANNED).await?;
+    let halves = open.values().flat_map(|open| match open {
+        Open::Known(known) => &known.halves[..],
+        Open::AtMost(_) | Open::NoMaster => &[],
+    });
+    let named = halves.filter(|half| !half.msg_id.is_empty() && half.msg_id.eq_ignore_ascii_case(id));
+
+    if let [first, second, ..] = &Vec::from_iter(named)[..] {
+        bail!(
+            "several open half messages have the id {id}, such as {} and {}; name one of them. The copies that a \
+             client's retry stored earlier end with it",
+            first.offset_msg_id,
+            second.offset_msg_id
+        );
+    }
+    Ok(())
+}
+
+/// Fails for a discarded transaction that was reopened and committed. Reopening it again would deliver its message twice.
+async fn ensure_undelivered(transactions: &Transactions, found: &Transaction) -> anyhow::Result<()> {
+    let TransactionInfo { msg_id, topic, .. } = found.info();
+    if found.is_open() || msg_id.is_empty() {
+        return Ok(());
+    }
+
+    if transactions.is_delivered(&found.broker_name, topic, msg_id).await? {
+        bail!("transaction {msg_id} was committed since it was discarded: topic {topic} has its message");
+    }
+    Ok(())
+}
+
+/// Formats a number of checks, with the limit if there is one.
+fn checks(count: i64, check_max: i64) -> String {
+    if check_max > 0 { format!("{count} of {check_max}") } else { count.to_string() }
 }
 
 fn since(ms: i64, now_ms: i64) -> String {
@@ -421,6 +530,7 @@ mod tests {
         assert_eq!(["ac10", "7f00", "7F", ""].map(|id| found(1).has_id(id)), [true, true, false, false]);
         assert_eq!(found(1).state(2_000), "open, checked 2 of 15 times, again in 3.0 s");
         assert_eq!(found(0).state(2_000), "open, checked 2 of 15 times; no producer is connected");
+        assert_eq!(checks(16, 0), "16");
         let discarded =
             State::Discarded(DiscardedTransaction { discarded_at: 1_000, ..DiscardedTransaction::default() });
         let found = Transaction { broker_name: "b".to_owned(), state: discarded };

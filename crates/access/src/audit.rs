@@ -95,6 +95,7 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         Code::CONSUME_MESSAGE_DIRECTLY => (required(), &["clientId", "msgId"]),
         Code::TRIGGER_LITE_DISPATCH => (required(), &["clientId"]),
         Code::RESUME_CHECK_HALF_MESSAGE => (named("Message", "msgId"), &[]),
+        Code::DECIDE_TRANSACTION => (named("Message", "msgId"), &["transactionId", "commit"]),
         Code::MQTT_DELETE => match Delete::from_bytes(frame.body) {
             Ok(Delete::Session { key }) => (format!("MqttSession:{}", printable(&key.client_id)), &[]),
             Ok(Delete::Retained { filter }) => (format!("Mqtt:{}", printable(&filter)), &[]),

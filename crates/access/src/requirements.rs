@@ -221,7 +221,10 @@ fn broker_requirements(
 
         // These address a record by its physical offset, and the broker authorizes against that record. A topic in the
         // request cannot be trusted.
-        Code::VIEW_MESSAGE_BY_ID | Code::END_TRANSACTION | Code::RESUME_CHECK_HALF_MESSAGE => &[],
+        Code::VIEW_MESSAGE_BY_ID
+        | Code::END_TRANSACTION
+        | Code::RESUME_CHECK_HALF_MESSAGE
+        | Code::DECIDE_TRANSACTION => &[],
         // The broker leaves out the topics and groups that the user may not query.
         Code::FIND_MESSAGES | Code::GET_MESSAGE_STATE | Code::LIST_DEAD_LETTER_TOPICS => &[],
         Code::LIST_CONSUMER_LAG if fields.get("group").is_some() => &[group("group", get)],

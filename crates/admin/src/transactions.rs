@@ -1,4 +1,4 @@
-//! Lists open and discarded transactions, and requests transaction checks from their producers.
+//! Lists open and discarded transactions, requests transaction checks from their producers, and ends them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use protocol::message::{self, Decoded, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC};
 use protocol::properties::{self, names};
 use protocol::requests::{
-    GetOpenTransactions, PullMessage, QueryMessage, ResumeCheckHalfMessage, physical_offset,
+    DecideTransaction, GetOpenTransactions, PullMessage, QueryMessage, ResumeCheckHalfMessage,
+    physical_offset,
 };
 
 use crate::AdminError;
@@ -46,7 +47,7 @@ pub enum Open {
     NoMaster,
 }
 
-/// A transaction that the broker discarded after the maximum number of checks. Its message is retained but not
+/// A transaction that the broker discarded after `transactionCheckMax` checks. Its message is retained but not
 /// delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiscardedTransaction {
@@ -156,6 +157,18 @@ impl Transactions {
             broker::call_ok(&client, RequestCode::RESUME_CHECK_HALF_MESSAGE, &header, &[]).await
         };
         broker.call_master(self.routes.connections(), &operation, resume).await
+    }
+
+    /// Commits an open or discarded transaction, or rolls it back, in place of its producer.
+    pub async fn decide(&self, broker_name: &str, header: &DecideTransaction<'_>) -> Result<(), AdminError> {
+        let verb = if header.commit { "commit" } else { "roll back" };
+        let operation = format!("{verb} the transaction of {}", header.msg_id);
+        let broker = self.broker(broker_name, &operation).await?;
+
+        let decide = |client: Client| async move {
+            broker::call_ok(&client, RequestCode::DECIDE_TRANSACTION, header, &[]).await
+        };
+        broker.call_master(self.routes.connections(), &operation, decide).await
     }
 }
 

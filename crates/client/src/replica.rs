@@ -16,7 +16,7 @@ use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::{self, JsonBody};
-use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, NoFields, ViewMessage};
+use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, GetPage, NoFields, ViewMessage};
 use remoting::Client;
 use serde::de::DeserializeOwned;
 
@@ -162,6 +162,13 @@ pub async fn topics(client: &Client) -> Result<TopicConfigAndMappingSerializeWra
 /// Returns all subscription groups.
 pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, RequestError> {
     body(&table_call(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
+}
+
+/// Returns all subscription groups with their times of creation, for a slave's table.
+pub async fn stored_groups(client: &Client) -> Result<SubscriptionGroupWrapper, RequestError> {
+    let call = table_call(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG);
+    let header = GetPage { topic_seq: None, group_seq: None, as_stored: true };
+    decode(&call, call.send_checked(&header, &[]).await?.body).await
 }
 
 /// Returns the request modes (pull or POP) of all groups. Empty for a RocketMQ 4 master.

@@ -7,7 +7,7 @@ use protocol::properties::names;
 use crate::message::{Message, ReceivedMessage, unique_key_of};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const SYSTEM_PROPERTIES: [&str; 61] = [
+const SYSTEM_PROPERTIES: [&str; 62] = [
     names::RESENT_AT,
     names::MOVED_FROM,
     names::TAGS,
@@ -20,6 +20,7 @@ const SYSTEM_PROPERTIES: [&str; 61] = [
     names::TRANSACTION_PREPARED,
     names::TRANSACTION_ID,
     names::TRANSACTION_SENDER,
+    names::TRANSACTION_ORIGIN,
     names::CHECK_IMMUNITY_TIME,
     names::PRODUCER_GROUP,
     names::UNIQ_KEY,

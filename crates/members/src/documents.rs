@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use admin::groups;
+use admin::transactions::{self, Open};
 use client::broker::{self, TIMEOUT};
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
@@ -27,6 +28,8 @@ mod wire;
 
 /// The maximum number of masters that are queried or updated concurrently.
 const MAX_CONCURRENT_MASTERS: usize = 4;
+/// The maximum number of open transactions that are read from a master. With more, every topic counts as having some.
+const MAX_TRANSACTIONS: usize = 10_000;
 /// The maximum number of topics or groups in one request. `BATCH_TIMEOUT` applies to each such request.
 const BATCH: usize = 100;
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
@@ -308,7 +311,8 @@ impl MasterState {
         if shrinking.is_empty() {
             return Ok(backlogs);
         }
-        // Read timers before queues, so that a timer that fires in between is counted in one of them.
+        // Read these before the queues, so that a message that is delivered in between is counted in one of them.
+        let open = transactions::open_at(&self.client, None, MAX_TRANSACTIONS).await?;
         let timers = survey::pending_timers_by_topic(&self.client).await?;
         for name in shrinking {
             let queues = survey::queues(&self.client, name).await?;
@@ -316,7 +320,9 @@ impl MasterState {
             if queues.contains_key(&(count(name) - 1)) {
                 let queues = queues.into_iter().map(|(id, at)| (id, at.min_offset..at.max_offset)).collect();
                 let timers = timers.get(name).copied().unwrap_or(0);
-                backlogs.insert(name.clone(), Backlog { queues, timers, offsets: BTreeMap::new() });
+                let has_open_transactions = may_have_transactions(&open, name);
+                let backlog = Backlog { queues, timers, has_open_transactions, offsets: BTreeMap::new() };
+                backlogs.insert(name.clone(), backlog);
             }
         }
 
@@ -381,5 +387,15 @@ impl MasterState {
             users::update_user(&self.client, &wire::user_info(name, user), TIMEOUT).await?;
         }
         Ok(())
+    }
+}
+
+fn may_have_transactions(open: &Open, topic: &str) -> bool {
+    match open {
+        Open::Known(known) => {
+            known.halves.len() >= MAX_TRANSACTIONS || known.halves.iter().any(|half| half.topic == topic)
+        }
+        Open::AtMost(count) => *count > 0,
+        Open::NoMaster => true,
     }
 }

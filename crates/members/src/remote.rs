@@ -223,6 +223,7 @@ impl RemoteMembers {
             routes_are_read_only: !routes.writable,
             remaining: outstanding.remaining,
             idle: idle.collect(),
+            has_open_transactions: outstanding.has_open_transactions,
             unread_ordered: outstanding.unread_ordered,
             order_configured: routes.order_configured.into_iter().collect(),
             exclusive,

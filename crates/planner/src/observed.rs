@@ -462,6 +462,8 @@ pub struct ObservedDrain {
     pub routes_are_read_only: bool,
     /// Unread messages of consumer groups that have consumers, including retry and delayed messages.
     pub remaining: u64,
+    /// Whether a transaction is neither committed nor rolled back. Its half message is included in `remaining`.
+    pub has_open_transactions: bool,
     /// Consumer groups that have unread messages but no consumers.
     pub idle: Vec<IdleGroup>,
     /// Ordered topics that have no fixed queue list, with unread messages for connected consumers. These messages are

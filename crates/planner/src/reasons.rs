@@ -1036,12 +1036,12 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "TransactionsUndecided",
-        "Producers have not committed or rolled back transactions for ten minutes, or the broker has stopped checking \
-         them. Most often no producer of the producer group is connected, or the connected ones report the state as \
-         unknown.",
+        "Producers have not committed or rolled back transactions for ten minutes. Most often no producer of the \
+         producer group is connected, or the connected ones report the state as unknown. The transactions stay open \
+         until somebody decides, unless `transactionCheckMax` is set.",
         "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer \
-         group: it gets a status check within 30 s. Messages that the broker has stopped checking are kept in the \
-         topic `TRANS_CHECK_MAX_TIME_TOPIC`, and are not delivered.",
+         group, or repair its database; `gantry transaction check ID` asks it at once. If no producer can answer, \
+         look the transaction up yourself, and run `gantry transaction commit ID` or `gantry transaction rollback ID`.",
     ),
     entry(
         "Unavailable",

@@ -23,6 +23,8 @@ pub mod names {
     pub const TRANSACTION_ID: &str = "__transactionId__";
     /// Gantry extension: the id of the gRPC client that sent a half message.
     pub const TRANSACTION_SENDER: &str = "__TRANSACTION_SENDER";
+    /// Gantry extension: where and when a half message that was copied forward was first stored.
+    pub const TRANSACTION_ORIGIN: &str = "__TRANSACTION_ORIGIN";
     pub const CHECK_IMMUNITY_TIME: &str = "CHECK_IMMUNITY_TIME_IN_SECONDS";
     pub const PRODUCER_GROUP: &str = "PGROUP";
     pub const UNIQ_KEY: &str = "UNIQ_KEY";

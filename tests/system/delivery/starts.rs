@@ -18,8 +18,8 @@ use tests::pending_messages::message;
 use super::wire::{TOPIC, Wire, bodies, quick_manifest, run};
 use crate::failover::damage::OTHER_BOOT;
 
-/// No message counts as being in memory, as on a broker that has stored much since.
-const BUSY: &[(&str, &str)] = &[("accessMessageInMemoryMaxRatio", "0")];
+/// No topic counts as new. Only a topic's very first consumer group gets the earlier messages.
+const OLD_TOPICS: &[(&str, &str)] = &[("newTopicMillis", "0")];
 
 /// Waits until a master knows that the consumer groups are not new.
 fn wait_for_start_times(master: &mut Wire, groups: &[&str]) {
@@ -39,15 +39,16 @@ fn next_millisecond() {
 
 #[test]
 fn a_group_that_is_offline_during_a_scale_out_gets_all_messages_of_the_new_broker_group() {
-    let options = Options { config: BUSY, ..Options::default() };
+    let options = Options { config: OLD_TOPICS, ..Options::default() };
     let mut cluster = Cluster::from_manifest(&quick_manifest(&options));
     let mut old = Wire::to(&cluster.broker(0));
     old.send("history", "");
+    // As after an upgrade: it has an offset, but no heartbeat has recorded a start time.
+    old.commit("established", 1);
+    next_millisecond();
     old.consume("pulling");
     old.leave("pulling");
     old.pop("popping", &[]);
-    // As after an upgrade: it has an offset, but no heartbeat has recorded a start time.
-    old.commit("established", 1);
 
     cluster.edit(&quick_manifest(&Options { groups: 2, ..options }));
     cluster.wait_ready(&cluster.broker_member(1));
@@ -69,10 +70,11 @@ fn a_group_that_is_offline_during_a_scale_out_gets_all_messages_of_the_new_broke
 
 #[test]
 fn a_consumer_that_stopped_before_its_first_commit_continues_at_its_start() {
-    let group = Group::start(&Setup { config: BUSY, ..Setup::single() });
+    let group = Group::start(&Setup { config: OLD_TOPICS, ..Setup::single() });
     let master = group.broker(0);
     let mut wire = Wire::to(&master.addr());
     wire.send("history", "");
+    wire.commit("established", 1);
     next_millisecond();
     assert_eq!(bodies(&wire.consume("G")), [""; 0], "a new group does not get the history");
     wire.leave("G");
@@ -86,7 +88,7 @@ fn a_consumer_that_stopped_before_its_first_commit_continues_at_its_start() {
 
 #[test]
 fn a_start_time_does_not_hide_the_history_from_consumers_that_ask_for_it() {
-    let group = Group::start(&Setup { config: BUSY, ..Setup::single() });
+    let group = Group::start(&Setup { config: OLD_TOPICS, ..Setup::single() });
     let mut wire = Wire::to(&group.broker(0).addr());
     wire.send("history", "");
     next_millisecond();
@@ -103,11 +105,12 @@ fn a_start_time_does_not_hide_the_history_from_consumers_that_ask_for_it() {
 
 #[test]
 fn a_slave_has_the_start_times_and_sends_new_starts_to_its_master() {
-    let group = Group::start(&Setup { sync: true, config: BUSY, ..Setup::pair() });
+    let group = Group::start(&Setup { sync: true, config: OLD_TOPICS, ..Setup::pair() });
     let [master, slave] = [0, 1].map(|member| group.broker(member));
     let mut wire = Wire::to(&master.addr());
     wire.send("history", "");
     wire.succeed(RequestCode::SEND_MESSAGE_V2, &message(TOPIC, "1", "1", ""), b"history");
+    wire.commit("established", 1);
     next_millisecond();
     wire.consume("earlier");
     wire.send("before the outage", "");

@@ -85,6 +85,7 @@ config_struct! {
         pub max_suspended_pulls: usize = key::maxParkedPulls,
         pub pop: PopConfig = PopConfig::FIELDS,
         pub in_memory_ratio: u8 = key::accessMessageInMemoryMaxRatio,
+        pub new_topic_time: Duration = key::newTopicMillis,
         pub offset_interval: Duration = key::flushConsumerOffsetInterval,
         pub client_expiry: Duration = key::channelExpiredTimeout,
         pub max_lite_topics: usize = key::maxLmqConsumeQueueNum,

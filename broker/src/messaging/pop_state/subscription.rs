@@ -26,8 +26,8 @@ use crate::catalog::limits;
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::readers::LastFilter;
 use crate::catalog::tables::subscriptions::Loss;
-use crate::messaging::reads::{cold, in_memory};
-use crate::messaging::subscriptions::{deleted_unread, read_history, start_time};
+use crate::messaging::reads::cold;
+use crate::messaging::subscriptions::{deleted_unread, new_group, read_history, start_time};
 
 /// How long to wait for a lock before yielding the worker thread. A task that holds it for longer than this is
 /// probably blocked on disk I/O.
@@ -59,8 +59,9 @@ pub struct State {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Start {
     First,
+    /// Now, unless it is expected to get earlier messages.
     NearEnd,
-    /// Near the end, but not after the first message that was stored since this time.
+    /// Like [`Start::NearEnd`], but from this time.
     Since(StartTime),
     /// Nowhere yet: the request is rejected, so that the proxy starts the group on all masters.
     Deferred,
@@ -179,12 +180,13 @@ impl Subscription {
 
     /// Returns where the group starts if it has not read the topic here.
     fn decide_start(&self, catalog: &Catalog, requested: Start) -> Result<StartTime, ResponseError> {
+        let of_new_group = |requested| new_group::start(catalog, &self.group, &self.topic, requested);
         let start = match (requested, start_time::find(catalog, &self.group, &self.topic)) {
             (Start::First, _) => StartTime::FIRST,
             (Start::Since(requested), Some(stored)) if requested.time_ms < stored.time_ms => requested,
             (_, Some(stored)) => stored,
-            (Start::Since(requested), None) => requested,
-            (Start::NearEnd, None) => StartTime::at(catalog.uninformed.new_start_ms()),
+            (Start::Since(requested), None) => of_new_group(requested),
+            (Start::NearEnd, None) => of_new_group(StartTime::at(catalog.uninformed.new_start_ms())),
             (Start::Deferred, None) => {
                 let remark =
                     format!("group[{}] is new to topic[{}], send START_POP_GROUP", self.group, self.topic);
@@ -220,8 +222,11 @@ impl Subscription {
             let published = catalog.offsets.get(&self.group, &self.topic, queue.id as i32);
             let offset = if start.time_ms <= 0 {
                 start_at(catalog, &queue, published)
+            } else if new_group::wants_no_earlier_messages(&self.group) {
+                start_time::offset_since(catalog, &queue, start.time_ms)?
             } else {
-                start_near_end(catalog, &queue)?.min(start_time::offset(catalog, &queue, start)?)
+                // A pop does not say from which time the consumer wants older messages.
+                start_time::offset(catalog, &queue, StartTime::at(start.time_ms))?
             };
             slots.push((queue.id, Slot::new(queue, QueueState::new(offset), published)));
         }
@@ -291,12 +296,4 @@ impl Subscription {
 pub fn start_at(catalog: &Catalog, queue: &Queue, offset: Option<i64>) -> u64 {
     let min = if cold::covers(catalog, &queue.topic) { 0 } else { queue.bounds().0 };
     (offset.unwrap_or(0).max(0) as u64).max(min).min(queue.next())
-}
-
-/// Returns the start offset of a new group. As in Java, that is the first message while it is still in memory, and
-/// otherwise the last.
-fn start_near_end(catalog: &Catalog, queue: &Queue) -> Result<u64, ResponseError> {
-    let (min, max) = queue.bounds();
-    let is_in_memory = in_memory::has_first_message(catalog, queue, true)?;
-    Ok(if min == 0 && is_in_memory { 0 } else { max.saturating_sub(1).max(min) })
 }

@@ -1,10 +1,8 @@
 //! The size of the log's tail that is assumed to be in memory. Consumers that read older messages count as far behind
-//! (see "Reading from slaves" in docs/internals/protocol.md), and groups without a committed offset do not start there.
+//! (see "Reading from slaves" in docs/internals/protocol.md).
 
 use daemon::memory;
 
-use crate::base::error::ResponseError;
-use crate::log::cursor::entry_from;
 use crate::log::replica::Replica;
 
 /// Percentage points that a slave subtracts from the ratio, as in Java, so that a consumer it redirects to the master
@@ -15,10 +13,4 @@ const SLAVE_RATIO_MARGIN: u8 = 10;
 pub fn bytes(replica: &Replica) -> u64 {
     let less = if replica.role.is_master() { 0 } else { SLAVE_RATIO_MARGIN };
     memory::available() / 100 * u64::from(replica.config.in_memory_ratio.saturating_sub(less))
-}
-
-/// Returns whether a queue is empty or its first message counts as being in memory.
-pub fn has_first_message(replica: &Replica, queue: &store::Queue, wait: bool) -> Result<bool, ResponseError> {
-    let first = entry_from(queue, 0, wait)?;
-    Ok(first.is_none_or(|entry| replica.store.written().saturating_sub(entry.physical) <= bytes(replica)))
 }

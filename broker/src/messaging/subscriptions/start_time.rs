@@ -7,6 +7,8 @@
 //! | START_POP_GROUP, or a JMS subscription's first commit | the time in the request |
 //! | any other, and a group that has offsets but no start time | before the first message |
 //! | on another broker group | the time there; see [`super::exchange`] |
+//!
+//! [`super::new_group`] may make the first two earlier.
 
 use protocol::bodies::heartbeat::{ConsumeFromWhere, ConsumeType, ConsumerData, MessageModel};
 use protocol::bodies::subscriptions::StartTime;
@@ -15,6 +17,7 @@ use store::Queue;
 use store::time::is_future;
 use tracing::debug;
 
+use super::new_group;
 use crate::base::clock::{blocking, now_ms};
 use crate::base::error::ResponseError;
 use crate::catalog::limits;
@@ -41,18 +44,26 @@ pub fn on_heartbeat(catalog: &Catalog, consumer: &ConsumerData) -> bool {
     }
 
     let time_ms = catalog.uninformed.new_start_ms();
-    let start = match consumer.consume_from_where {
+    let requested = match consumer.consume_from_where {
         ConsumeFromWhere::ConsumeFromFirstOffset => StartTime::FIRST,
-        ConsumeFromWhere::ConsumeFromTimestamp => StartTime { time_ms, reads_older: true },
+        ConsumeFromWhere::ConsumeFromTimestamp => StartTime { reads_older: true, ..StartTime::at(time_ms) },
         _ => StartTime::at(time_ms),
     };
 
-    let subscriptions = consumer.subscription_data_set.iter();
-    subscriptions.filter(|of| record_if_new(catalog, &consumer.group_name, &of.topic, start)).count() > 0
+    // All are decided first, because a group with a start time may no longer count as new.
+    let group = &*consumer.group_name;
+    let topics = consumer.subscription_data_set.iter().map(|of| &*of.topic);
+    let new_topics =
+        topics.filter(|topic| has_start_times(catalog, topic) && find(catalog, group, topic).is_none());
+    let starts =
+        Vec::from_iter(new_topics.map(|topic| (topic, new_group::start(catalog, group, topic, requested))));
+
+    starts.into_iter().filter(|(topic, start)| record_if_new(catalog, group, topic, *start)).count() > 0
 }
 
 /// Records a start time if the group is new to the topic, and returns whether it did. Call [`save`] afterwards.
 pub fn record_if_new(catalog: &Catalog, group: &str, topic: &str, start: StartTime) -> bool {
+    let start = StartTime { joined_ms: Some(now_ms()), ..start };
     find(catalog, group, topic).is_none() && record(catalog, group, topic, start)
 }
 
@@ -84,7 +95,8 @@ pub fn save(catalog: &Catalog) {
     catalog.replicate_offsets();
 }
 
-/// Returns the offset of the first message that a group with this start time must get. May search the archive.
+/// Returns the offset of the first message that a group with this start time gets. That is the whole queue if the queue
+/// was new at that time, unless the consumers name a time themselves. May search the archive.
 ///
 /// # Errors
 /// The search failed, or has to wait for the archive.
@@ -92,5 +104,22 @@ pub fn offset(catalog: &Catalog, queue: &Queue, start: StartTime) -> Result<u64,
     if start.time_ms <= 0 {
         return Ok(cold::first_offset_or_lower(catalog, queue));
     }
-    blocking(|| cold::offset_at_or_after(catalog, queue, start.time_ms))
+    if !start.reads_older && blocking(|| was_new(catalog, queue, start.time_ms))? {
+        return Ok(0);
+    }
+    offset_since(catalog, queue, start.time_ms)
+}
+
+/// Returns the offset of the first message that was stored since a time. May search the archive.
+///
+/// # Errors
+/// The search failed, or has to wait for the archive.
+pub fn offset_since(catalog: &Catalog, queue: &Queue, time_ms: i64) -> Result<u64, ResponseError> {
+    blocking(|| cold::offset_at_or_after(catalog, queue, time_ms))
+}
+
+/// Returns whether a queue still has its first message, and got it at most `newTopicMillis` before a time.
+fn was_new(catalog: &Catalog, queue: &Queue, time_ms: i64) -> Result<bool, ResponseError> {
+    let since_ms = time_ms - catalog.config.new_topic_time.as_millis() as i64;
+    Ok(queue.bounds().0 == 0 && catalog.store.offset_at_or_after(queue, since_ms)? == 0)
 }

@@ -1,4 +1,5 @@
-//! Sends transaction checks to producers in periodic rounds, and discards half messages that stay unresolved.
+//! Sends transaction checks to producers in periodic rounds. With `transactionCheckMax`, discards half messages that
+//! stay unresolved.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use tracing::warn;
 
 use super::open::{CheckLimits, Open, Overdue, RoundPlan};
 use super::resolve::Resolution;
-use super::{TransactionContext, half, superseded};
+use super::{TransactionContext, forward, half, origin, superseded};
 use crate::base::clock::{blocking, now_ms};
 use crate::catalog::tables::clients::SendOutcome;
 use crate::log::peers::Peers;
@@ -68,6 +69,7 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
     let mut last_round = began;
     let mut turn = 0;
     let mut is_failing = false;
+    let mut is_copying_failing = false;
     while let Some(polled) = blocking(|| context.transactions.poll(context, now_ms())) {
         match polled {
             Ok(Some(halves)) => {
@@ -84,10 +86,16 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
         }
 
         sleep(POLL_INTERVAL.min(interval)).await;
-        // A check counts towards the limit. While no commit can be stored, checks would only discard committed messages.
+        // While no commit can be stored, checks are useless, and would count towards a limit.
         if context.archive.lease.has_expired() || context.store.check_room(Purpose::Delivery).is_err() {
             continue;
         }
+
+        let copied = blocking(|| forward::copy_before(context, context.store.expiring_end(now_ms())));
+        if let Some(e) = copied.as_ref().err().filter(|_| !is_copying_failing) {
+            warn!("cannot copy old half messages forward, so they hold the log; retrying: {e}");
+        }
+        is_copying_failing = copied.is_err();
 
         // A new master does not wait for its first interval, or repeated failovers would postpone checks without end.
         // Producers connect to it one by one, so it tries again until the interval is over.
@@ -116,10 +124,17 @@ async fn check(context: &TransactionContext, peers: &Peers, generation: RoleGene
     }
 }
 
+/// Returns the limits after which a half message is discarded, if `transactionCheckMax` is set.
+pub(super) fn limits(context: &TransactionContext) -> Option<CheckLimits> {
+    let max_checks = context.config.transactions.check_max;
+    let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
+    (max_checks > 0).then_some(CheckLimits { max_checks, max_age_ms })
+}
+
 /// One round of checks for all due half messages, sent in batches.
 pub struct Round {
     now_ms: i64,
-    limits: CheckLimits,
+    limits: Option<CheckLimits>,
     /// Physical offsets of the half messages still to check.
     to_check: VecDeque<u64>,
     /// Half messages to discard at the end of the round.
@@ -152,10 +167,9 @@ impl Round {
         context: &TransactionContext,
         now_ms: i64,
         turn: usize,
-        plan: impl FnOnce(&mut Open, CheckLimits) -> RoundPlan,
+        plan: impl FnOnce(&mut Open, Option<CheckLimits>) -> RoundPlan,
     ) -> Round {
-        let max_age_ms = context.live.load().retention(&context.config.delete_when).reserved_ms;
-        let limits = CheckLimits { max_checks: context.config.transactions.check_max, max_age_ms };
+        let limits = limits(context);
 
         // The round counts for every half message that is due, so read the newest ones too. The next poll logs an error.
         let _ = context.transactions.with_open(context, |_| ());
@@ -251,8 +265,10 @@ pub(super) fn send_check(
 ) -> Option<SendOutcome> {
     let bytes = context.store.read_record(physical).ok()?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return None };
+    // The answer then finds the half message even if it is copied forward in between.
+    let record = origin::as_first_stored(&record);
     let (topic, queue_id) = pending::target(&record)?;
-    if context.store.is_dropped(topic, physical) {
+    if context.store.is_dropped(topic, record.physical_offset as u64) {
         // A commit would deliver nothing, and a check would show the message to the next owner of the topic's name. If
         // the rollback fails, the next round repeats it.
         let _ = context.transactions.resolve(context, physical, Resolution::Orphaned);
@@ -260,7 +276,8 @@ pub(super) fn send_check(
     }
 
     let number = context.transactions.with_loaded(|open| open.begin_check(physical))??;
-    let properties = half::for_clients(record.properties, number);
+    let properties = origin::strip(record.properties);
+    let properties = half::for_clients(&properties, number);
     // The producer gets the message as if it were in its target topic.
     let mut half = Vec::new();
     encode_copy(
@@ -301,7 +318,7 @@ mod tests {
     use protocol::header;
     use remoting::{Mailbox, Peer};
 
-    use crate::messaging::transactions::resolve::tests::{open, put_half, put_half_with};
+    use crate::messaging::transactions::resolve::tests::{open_with, put_half, put_half_with};
     use crate::server::broker::Broker;
 
     const HALVES: usize = 20;
@@ -309,7 +326,7 @@ mod tests {
     /// Returns a broker with half messages of 60,000 bytes, of which a connection buffers only a few, and their
     /// producer's mailbox.
     fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
-        let (broker, mailbox) = (open(dir), Arc::<Mailbox>::default());
+        let (broker, mailbox) = (open_with(dir, &[("transactionCheckMax", "15")]), Arc::<Mailbox>::default());
         broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
         let addr = "127.0.0.1:1".parse().unwrap();

@@ -9,8 +9,8 @@ use protocol::message::{self, Decoded};
 use protocol::properties::{self, names};
 use protocol::requests::GetOpenTransactions;
 
-use super::TransactionContext;
 use super::open::{Half, Open, next_check};
+use super::{TransactionContext, checks};
 use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::log::replica::Replica;
@@ -30,7 +30,11 @@ pub fn list(
     let from = u64::try_from(r.from).unwrap_or(0);
     let next_round = context.transactions.next_round.load(Ordering::Relaxed).max(now_ms());
     let interval_ms = settings.check_interval.as_millis() as i64;
-    let check = |half: &Half| next_check(half.due, next_round, interval_ms);
+    let limits = checks::limits(context);
+    let check = |half: &Half| {
+        let first_round = next_round + half.rounds_to_wait(limits) as i64 * interval_ms;
+        next_check(half.due, first_round, interval_ms)
+    };
     let is_wanted = |half: &Half| r.producer_group.as_deref().is_none_or(|group| *half.group == *group);
     let limit = usize::try_from(r.max_num).unwrap_or(0).min(MAX_LISTED);
 
@@ -80,13 +84,14 @@ pub fn unregistered_senders(context: &TransactionContext) -> UnregisteredSenders
 fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTransactionsOfGroup> {
     let mut groups: BTreeMap<&str, OpenTransactionsOfGroup> = BTreeMap::new();
     for (_, half) in open.halves_from(0) {
-        let oldest = || OpenTransactionsOfGroup {
-            asked: open.check_count(half) as i64,
-            next_check: check(half),
-            stored_at: half.stored_at,
-            ..Default::default()
-        };
-        groups.entry(&half.group).or_insert_with(oldest).open += 1;
+        let counted = groups.entry(&half.group).or_default();
+        // A half message that was copied forward is older than its place in the log.
+        if counted.open == 0 || half.stored_at < counted.stored_at {
+            counted.asked = open.check_count(half) as i64;
+            counted.next_check = check(half);
+            counted.stored_at = half.stored_at;
+        }
+        counted.open += 1;
     }
 
     groups.into_iter().map(|(group, counted)| (group.to_owned(), counted)).collect()

@@ -1,4 +1,5 @@
-//! Tracks unresolved half messages and decides, given the time, which to check and which to discard. No I/O.
+//! Tracks unresolved half messages and decides, given the time, which to check and, if there is a check limit, which to
+//! discard. No I/O.
 //!
 //! A check writes nothing to the log. A *round* checks every half message that is due, so a half message's check count
 //! is the number of rounds that reached its group since it became due.
@@ -10,6 +11,7 @@ use protocol::names::MAX_GROUP;
 use remoting::shares::{self, Exceeded, Shares};
 
 use super::copies::{Identity, Key};
+use super::origin::Origin;
 use super::proxied::ProxiedHalves;
 use crate::base::share::{Holder, Share};
 
@@ -19,12 +21,19 @@ const MAX_SENDERS: usize = 65_536;
 /// Maximum number of copies that one op record lists. Further ones end before their next check.
 const MAX_COPIES: usize = 64;
 
+/// Without a check limit, the time between two checks doubles from this check on.
+const REGULAR_CHECKS: usize = 15;
+/// The longest time between two checks, in rounds.
+const MAX_ROUNDS_PER_CHECK: usize = 20;
+
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Half {
     /// Its offset in the half queue.
     pub offset: u64,
-    /// Store time, in ms since the Unix epoch.
+    /// The record that its producer knows.
+    pub origin: Origin,
+    /// Store time of its origin, in ms since the Unix epoch.
     pub stored_at: i64,
     /// Earliest time of a check.
     pub due: i64,
@@ -39,6 +48,8 @@ pub struct Half {
     /// The number of its last check in this role generation, or 0. Unlike the rounds, it includes a round that is in
     /// progress or that reached only some half messages of the group.
     pub last_check: usize,
+    /// Rounds that have passed it over since its last check.
+    pub idle_rounds: usize,
     /// By how much `stored_at` and `due` were moved back because the record's store time lay in the future.
     pub corrected_ms: i64,
 }
@@ -47,6 +58,11 @@ impl Half {
     /// Returns how often it counts against the limit: once, unless its group has a longer name than clients allow.
     fn weight(&self) -> usize {
         self.group.len().div_ceil(MAX_GROUP).max(1)
+    }
+
+    /// Returns how many more rounds will pass it over.
+    pub fn rounds_to_wait(&self, limits: Option<CheckLimits>) -> usize {
+        rounds_per_check(self.last_check, limits).saturating_sub(self.idle_rounds + 1)
     }
 
     /// Moves the store time back to `now_ms` if it is in the future. An earlier correction is undone: that clock may
@@ -59,13 +75,22 @@ impl Half {
     }
 }
 
-/// Limits after which an unresolved half message is discarded.
+/// Limits after which an unresolved half message is discarded. They apply only if `transactionCheckMax` is set.
 #[derive(Debug, Clone, Copy)]
 pub struct CheckLimits {
     /// Maximum number of checks per message.
     pub max_checks: usize,
     /// Age in ms after which rounds count towards the limit even if no producer was connected.
     pub max_age_ms: i64,
+}
+
+/// Returns how many rounds after its last check a half message gets the next one.
+fn rounds_per_check(last_check: usize, limits: Option<CheckLimits>) -> usize {
+    if limits.is_some() {
+        return 1;
+    }
+    let doublings = (last_check + 1).saturating_sub(REGULAR_CHECKS).min(MAX_ROUNDS_PER_CHECK);
+    MAX_ROUNDS_PER_CHECK.min(1 << doublings)
 }
 
 /// Selects the checks that a new master does not postpone to its first regular round.
@@ -100,7 +125,9 @@ pub struct Open {
     resolving: BTreeMap<u64, (Half, u64)>,
     /// The key and the physical offset of each half message, including those being resolved.
     by_key: BTreeSet<(Key, u64)>,
-    /// Times of each group's most recent rounds, up to the check limit.
+    /// The physical offset of each half message that was copied forward, by that of its origin.
+    by_origin: HashMap<u64, u64>,
+    /// Times of each group's most recent rounds, up to the check limit or [`REGULAR_CHECKS`].
     rounds: HashMap<Arc<str>, Vec<i64>>,
     /// The half messages of gRPC clients, including those being resolved.
     pub proxied: ProxiedHalves,
@@ -150,7 +177,23 @@ impl Open {
     pub fn insert(&mut self, physical: u64, half: Half) {
         self.shares.add(half.holder, half.weight());
         self.by_key.extend(half.identity.map(|identity| (identity.key, physical)));
+        if half.origin.physical != physical {
+            self.by_origin.insert(half.origin.physical, physical);
+        }
         self.halves.insert(physical, half);
+    }
+
+    /// Returns where a half message is that was first stored at a physical offset. Any other offset is returned as it is.
+    pub fn locate(&self, physical: u64) -> u64 {
+        self.by_origin.get(&physical).copied().unwrap_or(physical)
+    }
+
+    /// Continues the checks of `replaced` with its copy at a physical offset.
+    pub fn continue_checks(&mut self, physical: u64, replaced: Half) {
+        if let Some(copy) = self.halves.get_mut(&physical) {
+            let Half { offset, origin, identity, holder, .. } = *copy;
+            *copy = Half { offset, origin, identity, holder, ..replaced };
+        }
     }
 
     /// Removes a half message that is already resolved.
@@ -168,6 +211,10 @@ impl Open {
     /// Removes a resolved half message from the indexes and from its holder's share.
     fn forget(&mut self, physical: u64, half: &Half) {
         self.proxied.remove(physical);
+        // During a recovery, a later copy of the same origin may be known already.
+        if self.locate(half.origin.physical) == physical {
+            self.by_origin.remove(&half.origin.physical);
+        }
         half.identity.inspect(|identity| _ = self.by_key.remove(&(identity.key, physical)));
         self.shares.remove(&half.holder, half.weight());
     }
@@ -181,7 +228,14 @@ impl Open {
         same_key.map(|(_, physical)| *physical).filter(is_covered).take(MAX_COPIES).collect()
     }
 
-    /// Returns the oldest half message, with its physical offset.
+    /// Returns when the oldest transaction began. Copying forward keeps the order only within one pass over the log, so this
+    /// looks at the first half message, and at all copies.
+    pub fn first_stored_at(&self) -> Option<i64> {
+        let copies = self.by_origin.values().filter_map(|physical| self.get(*physical));
+        self.halves.values().take(1).chain(copies).map(|half| half.stored_at).min()
+    }
+
+    /// Returns the first half message in the log, with its physical offset.
     pub fn first(&self) -> Option<(u64, &Half)> {
         self.halves.first_key_value().map(|(physical, half)| (*physical, half))
     }
@@ -201,7 +255,7 @@ impl Open {
         self.halves.get(&physical)
     }
 
-    /// Iterates over the unresolved half messages from a physical offset on, oldest first.
+    /// Iterates over the unresolved half messages from a physical offset on, in the order of the log.
     pub fn halves_from(&self, physical: u64) -> impl Iterator<Item = (u64, &Half)> {
         self.halves.range(physical..).map(|(physical, half)| (*physical, half))
     }
@@ -214,7 +268,9 @@ impl Open {
     /// Counts a check before it is sent, because the response may arrive at once. Returns its number, from 1.
     pub fn begin_check(&mut self, physical: u64) -> Option<usize> {
         let number = self.check_count(self.get(physical)?) + 1;
-        self.halves.get_mut(&physical)?.last_check = number;
+        let half = self.halves.get_mut(&physical)?;
+        half.last_check = number;
+        half.idle_rounds = 0;
         Some(number)
     }
 
@@ -222,6 +278,7 @@ impl Open {
     pub fn cancel_check(&mut self, physical: u64) {
         if let Some(half) = self.halves.get_mut(&physical) {
             half.last_check = half.last_check.saturating_sub(1);
+            half.idle_rounds = MAX_ROUNDS_PER_CHECK;
         }
     }
 
@@ -274,13 +331,20 @@ impl Open {
     }
 
     /// Decides which half messages to check and which to discard.
-    pub fn plan_round(&mut self, now_ms: i64, limits: CheckLimits) -> RoundPlan {
+    pub fn plan_round(&mut self, now_ms: i64, limits: Option<CheckLimits>) -> RoundPlan {
         let mut round = RoundPlan::default();
         for (physical, half) in self.halves.iter_mut().filter(|(_, half)| half.due <= now_ms) {
-            // Age alone is not enough, because the clock may be wrong.
-            let is_abandoned =
-                now_ms - half.stored_at > limits.max_age_ms && half.attempts >= limits.max_checks;
-            let should_discard = is_abandoned || count_checks(&self.rounds, half) >= limits.max_checks;
+            if half.rounds_to_wait(limits) > 0 {
+                half.idle_rounds += 1;
+                continue;
+            }
+
+            let should_discard = limits.is_some_and(|limits| {
+                // Age alone is not enough, because the clock may be wrong.
+                let is_abandoned =
+                    now_ms - half.stored_at > limits.max_age_ms && half.attempts >= limits.max_checks;
+                is_abandoned || count_checks(&self.rounds, half) >= limits.max_checks
+            });
             half.attempts += 1;
             if should_discard { round.to_discard.push(*physical) } else { round.to_check.push(*physical) }
         }
@@ -292,7 +356,7 @@ impl Open {
     pub fn plan_overdue(
         &self,
         now_ms: i64,
-        limits: CheckLimits,
+        limits: Option<CheckLimits>,
         overdue: Overdue,
         is_connected: impl Fn(&str) -> bool,
     ) -> RoundPlan {
@@ -302,7 +366,10 @@ impl Open {
         };
 
         // A round counts for all due half messages of a group, so it has to check them all.
-        let is_due = |half: &Half| half.due <= now_ms && count_checks(&self.rounds, half) < limits.max_checks;
+        let is_due = |half: &Half| {
+            half.due <= now_ms
+                && limits.is_none_or(|limits| count_checks(&self.rounds, half) < limits.max_checks)
+        };
         let inherited = self.halves.range(..overdue.inherited_end).map(|(_, half)| half);
         let mut groups: BTreeSet<&str> =
             inherited.filter(|half| is_due(half) && !was_checked(half)).map(|half| &*half.group).collect();
@@ -313,11 +380,17 @@ impl Open {
     }
 
     /// Records a round for the groups that received their checks, and drops groups without open transactions.
-    pub fn on_checked(&mut self, groups: impl Iterator<Item = Arc<str>>, now_ms: i64, limits: CheckLimits) {
+    pub fn on_checked(
+        &mut self,
+        groups: impl Iterator<Item = Arc<str>>,
+        now_ms: i64,
+        limits: Option<CheckLimits>,
+    ) {
+        let max_rounds = limits.map_or(REGULAR_CHECKS, |limits| limits.max_checks);
         for group in groups {
             let times = self.rounds.entry(group).or_default();
             times.push(now_ms);
-            let old = times.len().saturating_sub(limits.max_checks);
+            let old = times.len().saturating_sub(max_rounds);
             times.drain(..old);
         }
 
@@ -335,11 +408,12 @@ fn count_checks(rounds: &HashMap<Arc<str>, Vec<i64>>, half: &Half) -> usize {
 mod tests {
     use super::*;
 
-    const LIMITS: CheckLimits = CheckLimits { max_checks: 2, max_age_ms: 1000 };
+    const LIMITS: Option<CheckLimits> = Some(CheckLimits { max_checks: 2, max_age_ms: 1000 });
 
     fn half(offset: u64, due: i64, group: &str) -> Half {
         Half {
             offset,
+            origin: Origin::default(),
             stored_at: 0,
             due,
             group: group.into(),
@@ -347,6 +421,7 @@ mod tests {
             holder: Holder::default(),
             attempts: 0,
             last_check: 0,
+            idle_rounds: 0,
             corrected_ms: 0,
         }
     }
@@ -394,7 +469,31 @@ mod tests {
         let again = Open::with_rounds(&open.rounds());
         assert_eq!(again.rounds(), open.rounds());
         assert_eq!(open.plan_round(62, LIMITS).to_check, [20]);
-        assert_eq!(open.plan_round(1001, LIMITS).to_discard, [10, 20], "nothing stays for ever");
+        assert_eq!(open.plan_round(1001, LIMITS).to_discard, [10, 20], "it has reached the maximum age");
+    }
+
+    #[test]
+    fn without_a_limit_checks_slow_down_and_never_end() {
+        let mut open = Open::default();
+        open.insert(10, half(0, 0, "P"));
+
+        let mut checked_in = Vec::new();
+        for round in 1..=105 {
+            let now_ms = round * 86_400_000;
+            let plan = open.plan_round(now_ms, None);
+            assert_eq!(plan.to_discard, [0; 0]);
+            if plan.to_check == [10] {
+                checked_in.push(round);
+                assert_eq!(open.begin_check(10), Some(checked_in.len()));
+                open.on_checked(["P".into()].into_iter(), now_ms, None);
+            }
+        }
+        assert_eq!(checked_in, Vec::from_iter((1..=15).chain([17, 21, 29, 45, 65, 85, 105])));
+
+        // A check that found no producer is repeated in the next round.
+        open.begin_check(10);
+        open.cancel_check(10);
+        assert_eq!(open.plan_round(i64::MAX, None), checking(&[10]));
     }
 
     #[test]

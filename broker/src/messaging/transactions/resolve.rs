@@ -19,6 +19,7 @@ use store::{Batch, Purpose, RoleGeneration, Store};
 use super::copies::Identity;
 use super::half;
 use super::open::{CheckLimits, Half, Open};
+use super::origin::{self, Origin};
 use crate::base::budget;
 use crate::base::clock::{has_jumped, now_ms};
 use crate::base::error::ResponseError;
@@ -65,7 +66,7 @@ pub enum Resolution {
     Commit,
     /// The producer cancelled the message.
     RollBack,
-    /// No producer resolved it. The message is moved to a system topic for administrators to inspect.
+    /// It has reached `transactionCheckMax`. The message is moved to a system topic for administrators to inspect.
     Discard,
     /// Another copy of the half message was resolved, so this one delivers nothing.
     Superseded,
@@ -119,7 +120,8 @@ impl Transactions {
         if let Some(Err(exceeded)) = self.with_loaded(|open| open.admit(MAX_OPEN, topic, share)) {
             let reason = budget::explain(exceeded);
             return Err(ResponseError::busy(format!(
-                "at most {MAX_OPEN} transactions may be open{reason}; commit or roll back some"
+                "at most {MAX_OPEN} transactions may be open{reason}; start their producers, or see gantry \
+                 transaction list, and end some with gantry transaction commit or rollback"
             )));
         }
         begin(catalog, generation).map_err(ResponseError::failed)
@@ -133,8 +135,8 @@ impl Transactions {
     /// Returns the age of the oldest open transaction, or zero if there is none.
     pub fn oldest_open_age(&self, now_ms: i64) -> Duration {
         let halves = self.halves.lock();
-        let oldest = halves.as_ref().and_then(|halves| halves.open.first());
-        Duration::from_millis(oldest.map_or(0, |(_, half)| (now_ms - half.stored_at).max(0) as u64))
+        let oldest_ms = halves.as_ref().and_then(|halves| halves.open.first_stored_at());
+        Duration::from_millis(oldest_ms.map_or(0, |oldest_ms| (now_ms - oldest_ms).max(0) as u64))
     }
 
     /// Loads the open transactions from the log, once per role generation and only on a master. Blocks on disk I/O.
@@ -183,17 +185,32 @@ impl Transactions {
         // If a failover lost the end of the log, another half message may be at this offset.
         let bytes = catalog.store.read_record(physical).map_err(ResponseError::failed)?;
         let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
-        if !matches!(message::decode(&bytes, bytes.len()), Decoded::Record(half) if half.matches_ids(&ids)) {
-            return Err(ResponseError::failed(format!("The transaction at {physical} is another one")));
-        }
+        let is_named =
+            |half: &Record<'_>| half.matches_ids(&ids) || origin::as_first_stored(half).matches_ids(&ids);
+        let origin = match message::decode(&bytes, bytes.len()) {
+            Decoded::Record(half) if is_named(&half) => Origin::of(&half),
+            _ => return Err(ResponseError::failed(format!("The transaction at {physical} is another one"))),
+        };
 
-        self.resolve(catalog, physical, resolution).map_err(ResponseError::failed)
+        // By its origin, because it may have been copied forward since it was found.
+        self.resolve(catalog, origin.physical, resolution).map_err(ResponseError::failed)
+    }
+
+    /// Returns where a half message is that was first stored at a physical offset. Blocks on disk I/O.
+    pub(crate) fn locate(&self, catalog: &Catalog, physical: u64) -> Result<u64, ResponseError> {
+        self.with_open(catalog, |open| open.locate(physical))
+    }
+
+    /// Appends a copy of each of these half messages that is still open, and lets the copy take its place. The lock is held
+    /// throughout, so that a resolution finds exactly one of the two. Blocks on disk I/O.
+    pub(super) fn replace_with_copies(&self, catalog: &Catalog, records: &[Record<'_>]) -> io::Result<()> {
+        self.halves.lock().as_mut().map_or(Ok(()), |halves| halves.replace_with_copies(catalog, records))
     }
 
     /// Commits a half message unless it is resolved. On return, its resolution is in the log. Blocks on disk I/O.
     pub(crate) fn commit_if_open(&self, catalog: &Catalog, physical: u64) -> Result<(), ResponseError> {
         let began = Instant::now();
-        while self.with_open(catalog, |open| open.get(physical).is_some() || open.is_resolving(physical))? {
+        while self.is_open(catalog, physical)? {
             if began.elapsed() >= RESOLUTION_TIMEOUT {
                 return Err(ResponseError::busy(format!(
                     "the transaction at {physical} is still being resolved"
@@ -214,9 +231,30 @@ impl Transactions {
     ) -> io::Result<Option<AckCondition>> {
         let end = catalog.store.written();
         let claim = self.halves.lock().as_mut().and_then(|halves| halves.claim(physical, resolution, end));
-        let Some(claim) = claim else { return Ok(None) };
+        claim.map_or(Ok(None), |claim| self.complete(catalog, &claim, resolution))
+    }
 
-        let written = write(catalog, &claim, resolution);
+    /// Like [`Transactions::resolve`], but fails if the half message already has a resolution.
+    pub(super) fn resolve_or_reject(
+        &self,
+        catalog: &Catalog,
+        physical: u64,
+        resolution: Resolution,
+    ) -> Result<Option<AckCondition>, ResponseError> {
+        let end = catalog.store.written();
+        let claim = self.halves.lock().as_mut().and_then(|halves| halves.claim(physical, resolution, end));
+        let claim = claim.ok_or_else(|| not_open(physical))?;
+        self.complete(catalog, &claim, resolution).map_err(ResponseError::failed)
+    }
+
+    /// Writes the resolution of claimed half messages, and releases the claim.
+    fn complete(
+        &self,
+        catalog: &Catalog,
+        claim: &Claim,
+        resolution: Resolution,
+    ) -> io::Result<Option<AckCondition>> {
+        let written = write(catalog, claim, resolution);
         if written.is_ok() {
             self.counter(resolution).inspect(|counter| _ = counter.fetch_add(1, Ordering::Relaxed));
         }
@@ -256,7 +294,7 @@ impl Transactions {
     }
 
     /// Records which producer groups received their checks.
-    pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, limits: CheckLimits) {
+    pub(super) fn on_checked(&self, groups: HashSet<Arc<str>>, now_ms: i64, limits: Option<CheckLimits>) {
         if let Some(halves) = &mut *self.halves.lock() {
             halves.open.on_checked(groups.into_iter(), now_ms, limits);
         }
@@ -264,7 +302,10 @@ impl Transactions {
 
     /// Returns whether the half message at a physical offset is unresolved. Blocks on disk I/O.
     pub(crate) fn is_open(&self, catalog: &Catalog, physical: u64) -> Result<bool, ResponseError> {
-        self.with_open(catalog, |open| open.get(physical).is_some() || open.is_resolving(physical))
+        self.with_open(catalog, |open| {
+            let physical = open.locate(physical);
+            open.get(physical).is_some() || open.is_resolving(physical)
+        })
     }
 
     /// Runs `act` on the up-to-date set of open transactions. May block on disk I/O.
@@ -306,12 +347,14 @@ fn find(open: &Open, r: &EndTransaction<'_>) -> Result<u64, ResponseError> {
         });
     }
 
-    let physical = r.commit_log_offset as u64;
-    let half = open.get(physical).ok_or_else(|| not_open(physical))?;
+    let named = r.commit_log_offset as u64;
+    let physical = open.locate(named);
+    let half = open.get(physical).ok_or_else(|| not_open(named))?;
     if *half.group != *r.producer_group {
         return Err(ResponseError::failed("The producer group wrong"));
     }
-    if half.offset as i64 != r.tran_state_table_offset {
+    let queue_offset = if physical == named { half.offset } else { half.origin.queue_offset };
+    if queue_offset as i64 != r.tran_state_table_offset {
         return Err(ResponseError::failed("The transaction state table offset wrong"));
     }
     Ok(physical)
@@ -351,6 +394,7 @@ struct Claim {
 impl Halves {
     /// Claims a half message and its copies for a resolution that is written at or after the physical offset `end`.
     fn claim(&mut self, physical: u64, resolution: Resolution, end: u64) -> Option<Claim> {
+        let physical = self.open.locate(physical);
         let half = self.open.take(physical, end)?;
         let is_producers = matches!(resolution, Resolution::Commit | Resolution::RollBack);
         let mut claim = Claim {
@@ -366,6 +410,40 @@ impl Halves {
             claim.physicals.push(copy);
         }
         Some(claim)
+    }
+
+    /// A copy refers to its source, as a commit does. So a recovery finds the source resolved even without an op record.
+    fn replace_with_copies(&mut self, catalog: &Catalog, records: &[Record<'_>]) -> io::Result<()> {
+        let mut batch = append::internal_batch(self.generation, Purpose::Delivery);
+        let mut sources = Vec::new();
+        for record in records {
+            let physical = record.physical_offset as u64;
+            if is_orphan(&catalog.store, record) {
+                // A copy would count as a message of the next topic with that name.
+                self.unlisted.extend(self.open.remove(physical).map(|half| half.offset));
+            } else if self.open.get(physical).is_some() {
+                push_copy(catalog, &mut batch, record);
+                sources.push(physical);
+            }
+        }
+        if sources.is_empty() {
+            return Ok(());
+        }
+
+        let Appended { failure, .. } = append(catalog, &mut batch, Instant::now());
+        let mut replaced = Vec::new();
+        for (number, source) in sources.into_iter().enumerate() {
+            let Some(copy) = batch.stored(number).map(|stored| stored.physical) else { continue };
+            let half = self.open.remove(source).expect("the lock has kept it open");
+            self.unlisted.push(half.offset);
+            replaced.push((copy, half));
+        }
+
+        self.catch_up(catalog)?;
+        for (copy, half) in replaced {
+            self.open.continue_checks(copy, half);
+        }
+        failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
     }
 
     fn recover(catalog: &Catalog, generation: RoleGeneration) -> io::Result<Halves> {
@@ -394,7 +472,7 @@ impl Halves {
         let listed = listed_since(store, first)?;
         halves.open.retain(|half| !listed.contains(&half.offset));
 
-        // Find transactions that were committed but whose op record was not written.
+        // Find half messages that were committed or copied forward, but whose op record was not written.
         let unlisted = halves.checkpointed.settling_from.unwrap_or(checkpointed.at);
         for physical in checkpoint::referenced_since(store, first.max(unlisted))? {
             halves.unlisted.extend(halves.open.remove(physical).map(|half| half.offset));
@@ -420,13 +498,15 @@ impl Halves {
             last = Some(group.clone());
 
             let offset = record.queue_offset as u64;
-            let stored_at = record.store_timestamp;
+            let origin = Origin::of(record);
+            let stored_at = origin.stored_at;
             let due = stored_at.saturating_add(half::check_delay_ms(record.properties, default_ms));
             let holder =
                 self.open.holder_of(properties::get(record.properties, names::REAL_TOPIC).unwrap_or(""));
             let identity = Identity::of(record);
             let mut half = Half {
                 offset,
+                origin,
                 stored_at,
                 due,
                 group,
@@ -434,6 +514,7 @@ impl Halves {
                 holder,
                 attempts: 0,
                 last_check: 0,
+                idle_rounds: 0,
                 corrected_ms: 0,
             };
             half.correct_times(now_ms);
@@ -525,21 +606,20 @@ fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result
         return Err(io::ErrorKind::InvalidData.into());
     };
 
+    let is_topic_deleted = is_orphan(&catalog.store, &record);
+    let properties = origin::strip(record.properties);
     let properties = match resolution {
-        Resolution::Commit => half::for_clients(record.properties, checks),
+        Resolution::Commit => half::for_clients(&properties, checks),
         // The sender stays in a discarded message, because its checks can be resumed.
-        _ => half::with_checks(record.properties, checks),
+        _ => half::with_checks(&properties, checks),
     };
     let record = Record { properties: &properties, ..record };
 
     match resolution {
-        // Nothing is delivered if the topic was deleted.
+        // A delivery or a copy would count as a message of the next topic with that name.
+        _ if is_topic_deleted => {}
         Resolution::Commit => _ = restore::push(catalog, &mut batch, &record, SYS_COMMITTED),
         Resolution::RollBack | Resolution::Superseded | Resolution::Orphaned => {}
-        // A copy would count as a message of the next topic with that name.
-        Resolution::Discard
-            if pending::target(&record)
-                .is_some_and(|(topic, _)| catalog.store.is_dropped(topic, physical)) => {}
         Resolution::Discard => push_discarded(catalog, &mut batch, &record)?,
     }
     push_op_record(catalog, &mut batch, &claim.offsets, claim.identity)?;
@@ -550,6 +630,22 @@ fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result
         return Err(failure.map_or_else(|| io::ErrorKind::NotFound.into(), io::Error::other));
     }
     Ok(Written { ack_condition, is_listed: batch.stored(batch.len() - 1).is_some() })
+}
+
+/// Returns whether the topic of a half message was deleted after the producer had sent it.
+fn is_orphan(store: &Store, half: &Record<'_>) -> bool {
+    pending::target(half).is_some_and(|(topic, _)| store.is_dropped(topic, Origin::of(half).physical))
+}
+
+/// Adds a copy of a half message that replaces it. It keeps the store host, which is a part of the origin's offset id.
+fn push_copy(replica: &Replica, batch: &mut Batch, half: &Record<'_>) {
+    let properties = Origin::of(half).add_to(half.properties);
+    let copy = NewRecord {
+        properties: &properties,
+        prepared_transaction_offset: half.physical_offset,
+        ..copy_to(half, HALF_TOPIC, 0)
+    };
+    append::push(batch, replica.system_queue(HALF_TOPIC, 0), &copy);
 }
 
 /// Adds an op record in Java's format that lists these half messages as resolved. With an `identity`, copies that are not
@@ -604,7 +700,11 @@ pub(super) mod tests {
     const ROLL_BACK: i32 = SYS_TRANSACTION;
 
     pub fn open(dir: &Path) -> Arc<Broker> {
-        let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        open_with(dir, &[])
+    }
+
+    pub fn open_with(dir: &Path, settings: &[(&str, &str)]) -> Arc<Broker> {
+        let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), settings);
         broker.topics.put(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }, 1).unwrap();
         broker
     }
@@ -666,6 +766,78 @@ pub(super) mod tests {
         bodies
     }
 
+    fn log_and_record_ends(broker: &Broker) -> (Vec<u8>, Vec<usize>) {
+        let mut log = Vec::new();
+        while (log.len() as u64) < broker.store.written() {
+            broker.store.read_log(log.len() as u64, usize::MAX, true, &mut log).unwrap();
+        }
+
+        let mut ends = vec![0];
+        while let Decoded::Record(record) = message::decode(&log[ends[ends.len() - 1]..], log.len()) {
+            ends.push(ends[ends.len() - 1] + record.total_size);
+        }
+        (log, ends)
+    }
+
+    fn copy_all_forward(broker: &Broker) {
+        let transactions = &broker.transactions;
+        transactions.with_open(broker, |_| ()).unwrap();
+        let physicals =
+            transactions.with_loaded(|open| Vec::from_iter(open.halves_from(0).map(|(at, _)| at)));
+        let read =
+            Vec::from_iter(physicals.unwrap().into_iter().map(|at| broker.store.read_record(at).unwrap()));
+        let halves = Vec::from_iter(read.iter().map(|bytes| match message::decode(bytes, bytes.len()) {
+            Decoded::Record(half) => half,
+            _ => panic!(),
+        }));
+        transactions.replace_with_copies(broker, &halves).unwrap();
+    }
+
+    #[test]
+    fn a_half_message_that_is_copied_forward_ends_once_by_its_first_offsets_for_any_log_prefix() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = open(dir.path());
+        put_half(&first, "paid");
+        put_half(&first, "not paid");
+        let sent_end = first.store.written() as usize;
+        for has_checkpoint in [false, true, false] {
+            copy_all_forward(&first);
+            if has_checkpoint {
+                first.transactions.poll(&first, now_ms()).unwrap().unwrap();
+            }
+        }
+        assert_eq!((records(&first, HALF_TOPIC).len(), first.transactions.open()), (8, 2));
+
+        let (log, ends) = log_and_record_ends(&first);
+        for end in ends.into_iter().filter(|end| *end >= sent_end) {
+            let next = open(dir.path());
+            next.store.append_log(0, &log[..end], &mut |_, _| ()).unwrap();
+            reload(&next);
+            assert_eq!(next.transactions.open(), 2, "a log cut at {end}");
+
+            // The offsets of all copies are tried too, and would commit.
+            let accepted = end_all(&next, |number| if number == 1 { ROLL_BACK } else { COMMIT });
+            assert_eq!((accepted, bodies(&next, "T")), (2, vec!["paid".to_owned()]), "a log cut at {end}");
+            let delivery = next.store.read_record(records(&next, "T")[0].0.physical).unwrap();
+            assert!(!String::from_utf8_lossy(&delivery).contains(names::TRANSACTION_ORIGIN));
+
+            reload(&next);
+            assert_eq!(next.transactions.open(), 0, "a log cut at {end}");
+        }
+    }
+
+    #[test]
+    fn a_half_message_of_a_deleted_topic_is_not_copied_forward() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = open(dir.path());
+        put_half(&broker, "x");
+        broker.store.queue_or_create("T", 0).unwrap();
+        broker.store.delete_topic("T").unwrap();
+
+        copy_all_forward(&broker);
+        assert_eq!((records(&broker, HALF_TOPIC).len(), broker.transactions.open()), (1, 0));
+    }
+
     #[test]
     fn each_half_message_is_resolved_once_for_any_log_prefix() {
         let dir = tempfile::tempdir().unwrap();
@@ -689,13 +861,7 @@ pub(super) mod tests {
         assert_eq!(bodies(&first, "T"), ["0", "3", "6"]);
         let counted = [&first.transactions.committed, &first.transactions.rolled_back];
         assert_eq!(counted.map(|counter| counter.load(Ordering::Relaxed)), [3, 3]);
-        let (mut log, mut ends) = (Vec::new(), vec![0]);
-        while (log.len() as u64) < first.store.written() {
-            first.store.read_log(log.len() as u64, usize::MAX, true, &mut log).unwrap();
-        }
-        while let Decoded::Record(record) = message::decode(&log[ends[ends.len() - 1]..], log.len()) {
-            ends.push(ends[ends.len() - 1] + record.total_size);
-        }
+        let (log, ends) = log_and_record_ends(&first);
         for end in ends {
             let next = open(dir.path());
             next.store.append_log(0, &log[..end], &mut |_, _| ()).unwrap();
@@ -811,7 +977,7 @@ pub(super) mod tests {
     fn halves_and_rounds_from_a_clock_that_was_ahead_neither_delay_checks_nor_replace_them() {
         const NOW: i64 = 1_800_000_000_000;
         const AHEAD: i64 = NOW + 31_536_000_000;
-        let limits = CheckLimits { max_checks: 1, max_age_ms: i64::MAX };
+        let limits = Some(CheckLimits { max_checks: 1, max_age_ms: i64::MAX });
         for is_restarted in [false, true] {
             let dir = tempfile::tempdir().unwrap();
             let broker = broker::open_with_clock(dir.path(), || CLOCK_MS.get());

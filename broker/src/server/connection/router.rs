@@ -15,7 +15,7 @@ use crate::cluster::archive;
 use crate::cluster::name_servers::after_registration;
 use crate::messaging::pop::{self, ack, assignment, group_start, polling, pop_message};
 use crate::messaging::response::{HandlerResult, Progress};
-use crate::messaging::transactions::{listing, resume};
+use crate::messaging::transactions::{intervene, listing};
 use crate::messaging::{lite, mqtt};
 use crate::server::connection::subscription_wait;
 use crate::server::handlers::admin::{
@@ -70,7 +70,12 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         }
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
             let condition =
-                blocking(|| resume::resume(&broker.transaction_context, &decode(frame)?, may_block))?;
+                blocking(|| intervene::resume(&broker.transaction_context, &decode(frame)?, may_block))?;
+            HandlerResult::success().defer_until(condition)
+        }
+        RequestCode::DECIDE_TRANSACTION => {
+            let condition =
+                blocking(|| intervene::decide(&broker.transaction_context, &decode(frame)?, may_block))?;
             HandlerResult::success().defer_until(condition)
         }
         RequestCode::GET_OPEN_TRANSACTIONS => {
@@ -291,7 +296,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             blocking(|| decode(frame).map(|page| groups::all(broker, &page)))?
         }
         RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG => {
-            HandlerResult::body(&*groups::get(broker, &decode(frame)?)?)
+            HandlerResult::body(&groups::get(broker, &decode(frame)?)?.settings())
         }
         RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN => {
             after_replication(HandlerResult::body(&groups::forbidden(broker, decode(frame)?)?))

@@ -12,16 +12,14 @@ use crate::base::clock::{blocking, now_ms};
 use crate::base::error::{Medium, ResponseError};
 use crate::catalog::tables::topics::MAX_QUEUES;
 use crate::log::writes::acks::AckCondition;
-use crate::messaging::reads::in_memory;
-use crate::messaging::subscriptions::{deleted_unread, read_history, start_time};
+use crate::messaging::subscriptions::{deleted_unread, new_group, read_history, start_time};
 use crate::server::broker::Broker;
 
 /// How far back Java's client starts with `CONSUME_FROM_TIMESTAMP`, unless the application sets a time.
 const DEFAULT_LOOKBACK_MS: i64 = 30 * 60_000;
 
-/// Returns a group's committed offset. Without one, returns where its start time lies in the queue. A new group gets 0
-/// if the queue's first message is in memory, regardless of the consumer's start position, and otherwise
-/// QUERY_NOT_FOUND, so that the client decides.
+/// Returns a group's committed offset. Without one, returns where its start time lies in the queue. Returns
+/// QUERY_NOT_FOUND if only the client knows where it wants to start.
 ///
 /// # Errors
 /// In controller mode, a slave that is behind rejects the query if it has no offset. The master may have one, and a
@@ -94,25 +92,29 @@ fn start_offset(
     may_block: bool,
 ) -> Result<Option<u64>, ResponseError> {
     let (min, max) = queue.bounds();
-    if max == 0 || (min == 0 && in_memory::has_first_message(broker, queue, may_block)?) {
+    if max == 0 {
         return Ok(Some(0));
     }
 
     let is_own_retry_topic = queue.topic.strip_prefix(RETRY_PREFIX) == Some(group);
+    let position = broker.clients.start_position(group);
     let wants_older = matches!(
-        broker.clients.start_position(group),
+        position,
         Some(ConsumeFromWhere::ConsumeFromFirstOffset | ConsumeFromWhere::ConsumeFromTimestamp)
     );
-    let start = match start_time::find(broker, group, &queue.topic) {
+    let stored = start_time::find(broker, group, &queue.topic);
+    let now = StartTime::at(now_ms());
+    let start = match stored {
         _ if is_own_retry_topic => StartTime::FIRST,
         // The client's time may now lie after the start. Nobody knows the time that it had then.
         Some(start)
-            if (start.reads_older || wants_older) && now_ms() - start.time_ms > DEFAULT_LOOKBACK_MS =>
+            if (start.reads_older || wants_older) && now.time_ms - start.time_ms > DEFAULT_LOOKBACK_MS =>
         {
             StartTime::FIRST
         }
-        Some(start) => start,
-        None => return Ok((is_starting_on_slave(broker, group) && !wants_older).then_some(max)),
+        Some(start) => StartTime { reads_older: start.reads_older || wants_older, ..start },
+        None if wants_older => return Ok(None),
+        None => new_group::start(broker, group, &queue.topic, now),
     };
 
     if start.time_ms > 0 && !may_block {
@@ -120,7 +122,13 @@ fn start_offset(
     }
     let offset = start_time::offset(broker, queue, start)?;
     if offset > min {
-        return Ok((!wants_older && !start.reads_older).then_some(offset));
+        if stored.is_some() || position.is_some() {
+            return Ok((!start.reads_older).then_some(offset));
+        }
+        // Without a heartbeat, the consumer may want the first offset or the last. If the group was declared before some
+        // of the messages, only the first is safe for both.
+        let has_waiting_messages = start != now && offset < max;
+        return has_waiting_messages.then(|| start_time::offset(broker, queue, StartTime::FIRST)).transpose();
     }
 
     // The master may have earlier messages than a slave, and moves a consumer forward if it does not.

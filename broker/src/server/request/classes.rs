@@ -125,6 +125,7 @@ requests! {
     // Transactions, recalls and retries.
     END_TRANSACTION                          Broker     NoCommit  Required     Essential General;
     RESUME_CHECK_HALF_MESSAGE                Broker     NoHalves  Required     Copy      General;
+    DECIDE_TRANSACTION                       Broker     NoHalves  Required     Copy      General;
     GET_OPEN_TRANSACTIONS                    Broker     NoHalves  Required     Other     Search;
     GET_RESOLVED_TRANSACTIONS                Broker     NoHalves  Required     Other     General;
     RECALL_MESSAGE                           Broker     NoRecall  Required     Other     General;

@@ -11,12 +11,13 @@ use protocol::message::{self, Decoded, Record, read_offset_msg_id};
 use protocol::names::{PENDING_TOPICS, REPLY_SUFFIX, dlq_topic};
 use protocol::pop::possible_origins;
 use protocol::requests::{
-    ConsumeDirectly, DecodeExt, EndTransaction, GetMessageState, ResendDeadLetter, ResumeCheckHalfMessage,
-    SendMessageBack, ViewMessage,
+    ConsumeDirectly, DecideTransaction, DecodeExt, EndTransaction, GetMessageState, ResendDeadLetter,
+    ResumeCheckHalfMessage, SendMessageBack, ViewMessage, physical_offset,
 };
 
 use super::auth;
 use crate::base::caller::is_reply;
+use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::messaging::pop::revive;
 use crate::messaging::reads::{by_offset, retry_owner};
@@ -184,6 +185,14 @@ impl<'a> Request<'a> {
             );
         }
 
+        // A producer names the offset at which its half message was first stored, which retention may have deleted.
+        let offset = match u64::try_from(offset) {
+            Ok(physical) if code == RequestCode::END_TRANSACTION && physical < store.begin() => {
+                blocking(|| self.broker.transactions.locate(self.broker, physical))? as i64
+            }
+            _ => offset,
+        };
+
         // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
         let missing = || self.if_enforced(by_offset::missing(offset));
         // Commits stay on their connection, because their order is the order of the messages.
@@ -284,6 +293,9 @@ fn addressed_offset(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
         RequestCode::END_TRANSACTION => (EndTransaction::decode(ext).ok()?.commit_log_offset, Actions::PUB),
         RequestCode::RESUME_CHECK_HALF_MESSAGE => {
             (ResumeCheckHalfMessage::decode(ext).ok()?.physical_offset()?, Actions::UPDATE)
+        }
+        RequestCode::DECIDE_TRANSACTION => {
+            (physical_offset(&DecideTransaction::decode(ext).ok()?.msg_id)?, Actions::UPDATE)
         }
         _ => return None,
     })

@@ -309,6 +309,8 @@ fn a_group_starts_once_and_not_before_its_last_deletion() {
     const HOUR_MS: i64 = 3_600_000;
     let age = |fixture: &Fixture, ago_ms: Option<i64>| {
         let now_ms = broker::base::clock::now_ms();
+        // The topic's first group would start at the first message.
+        fixture.broker.offsets.set("Established", "T", 0, 0);
         let start_time = ago_ms.map(|ago_ms| now_ms - ago_ms);
         let r = StartPopGroup { consumer_group: "G".into(), topic: "T".into(), start_time };
         group_start::start(&fixture.broker.pop_context, &r, now_ms).unwrap().age

@@ -220,6 +220,23 @@ fn transactions(cluster: &Cluster, broker: &str) {
     let shown = cluster.run_ok("transaction describe T1").stdout;
     assert!(shown.contains("keys            k\n") && shown.contains("content         4 B\n"), "{shown}");
     assert_eq!(cluster.run_ok("transaction check T1").stdout, "status check requested for transaction T1\n");
+    cluster.run_ok("topic create decided");
+    for (id, command, result) in
+        [("T3", "commit T3", "committed"), ("T4", "rollback T4 --yes", "rolled back")]
+    {
+        let properties = properties.replace("T1", id);
+        let fields = fields.map(|(name, value)| match name {
+            "b" => (name, "decided"),
+            "i" => (name, &*properties),
+            _ => (name, value),
+        });
+        Connection::connect(broker).call(RequestCode::SEND_MESSAGE_V2, &fields, id.as_bytes());
+        let unconfirmed = cluster.run(&format!("transaction rollback {id}")).stderr;
+        assert!(unconfirmed.contains("confirm with --yes"), "{unconfirmed}");
+        assert_eq!(cluster.json(&format!("transaction {command}"))[0]["result"], result);
+    }
+    assert_eq!(cluster.run_ok("consume decided").stdout.lines().count(), 1);
+    cluster.run_ok("topic delete decided");
     let unknown = cluster.run("transaction check T2");
     assert!(
         unknown.stderr.starts_with("gantry: no transaction T2 is open or was discarded"),

@@ -99,6 +99,8 @@ pub(crate) struct Outstanding {
     pub(crate) losses: BTreeMap<String, Losses>,
     /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
+    /// Whether half messages contribute to `remaining`.
+    pub(crate) has_open_transactions: bool,
     pub(crate) top_lags: Vec<String>,
     /// Dead letters and discarded transactions that are not moved yet.
     pub(crate) dead_letters: u64,
@@ -254,6 +256,7 @@ pub(crate) fn outstanding(snapshot: &Snapshot) -> Outstanding {
         let own = snapshot.unread_by_broker(name, topic);
         if own > 0 {
             outstanding.remaining = outstanding.remaining.saturating_add(own);
+            outstanding.has_open_transactions |= kind(name) == Kind::Half;
             lags.push((own, format!("{name}: {own}")));
         }
         if kind(name).waits_for_administrator() {

@@ -101,6 +101,12 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         let remedy = "start name servers that are not ready, and let the operator reach their ports";
         return drain.until_timeout(WaitReason::Draining, DrainPhase::WriteDisabled, text, remedy);
     }
+    if observed.has_open_transactions {
+        let text = "it has open transactions (gantry transaction list); start their producers, or end them with gantry \
+                    transaction commit or rollback";
+        let remedy = "they stay until somebody decides";
+        return drain.until_timeout(WaitReason::Draining, DrainPhase::Draining, text, remedy);
+    }
     if observed.remaining > 0 {
         let text = format!("consumers have {} messages to read", observed.remaining);
         return match observed.unread_ordered.first().filter(|_| !drain.is_late()) {
@@ -283,6 +289,22 @@ mod tests {
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(1_900_000_000 + second).unwrap()
+    }
+
+    #[test]
+    fn an_open_transaction_holds_a_drain_that_names_the_command() {
+        let observed = ObservedDrain {
+            routes_are_read_only: true,
+            remaining: 1,
+            has_open_transactions: true,
+            ..ObservedDrain::default()
+        };
+        for now in [100, 1_000_000] {
+            let Progress::Waiting { message, .. } = decide(&drain(Observation::Known(&observed), now)) else {
+                panic!("drained after {now} s")
+            };
+            assert!(message.contains("gantry transaction commit or rollback"), "{message}");
+        }
     }
 
     fn drain(observed: Observation<&ObservedDrain>, now: i64) -> Drain<'_> {

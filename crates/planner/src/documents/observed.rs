@@ -164,6 +164,8 @@ pub struct Backlog {
     pub offsets: BTreeMap<String, BTreeMap<i32, i64>>,
     /// Number of pending timer messages.
     pub timers: u64,
+    /// Whether the topic may have a transaction that is neither committed nor rolled back.
+    pub has_open_transactions: bool,
 }
 
 /// Data to query from the masters in addition to their topics and groups.

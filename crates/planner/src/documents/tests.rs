@@ -69,9 +69,10 @@ impl Fixture {
     /// Stores five messages in queue 7 of `orders` on the first master.
     fn set_backlog(&mut self, offset: Option<i64>, timers: u64) {
         let offsets = offset.map(|offset| ("g".to_owned(), [(7, offset)].into())).into_iter().collect();
-        self.tables(0)
-            .backlogs
-            .insert("orders".into(), Backlog { queues: [(7, 0..5)].into(), offsets, timers });
+        self.tables(0).backlogs.insert(
+            "orders".into(),
+            Backlog { queues: [(7, 0..5)].into(), offsets, timers, ..Backlog::default() },
+        );
         self.tables(1).backlogs.insert("orders".into(), Backlog::default());
     }
 

@@ -12,8 +12,8 @@ use super::{Change, Comparison, Master, Reason, Topic, age, difference, missing}
 use crate::observed::GroupState;
 
 /// How long messages may still arrive in a queue after it was removed from the producers' routes. The longest delay
-/// level is 2 h, and open transactions are discarded before that. Timer messages can take days, so queues are also
-/// retained while `Backlog::timers` is above zero.
+/// level is 2 h. Timer messages and transactions can take days, so queues are also retained while the `Backlog` has
+/// any.
 const MAX_ARRIVAL_DELAY: Duration = Duration::from_secs(3 * 3600);
 
 pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
@@ -247,6 +247,9 @@ fn backlog_reason(comparison: &Comparison<'_>, first: i32) -> Option<String> {
     for backlog in backlogs {
         if backlog.timers > 0 {
             return Some("scheduled messages are pending".to_owned());
+        }
+        if backlog.has_open_transactions {
+            return Some("it has open transactions (gantry transaction list)".to_owned());
         }
         for (queue, stored) in backlog.queues.range(first..).filter(|(_, stored)| !stored.is_empty()) {
             if consumer_groups.is_empty() {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OpenTransactions {
-    /// Maximum number of checks before a transaction is discarded.
+    /// Number of checks after which a transaction is discarded, or 0 if none is.
     pub check_max: i64,
     /// By producer group.
     pub groups: BTreeMap<String, OpenTransactionsOfGroup>,

@@ -17,6 +17,10 @@ pub struct SubscriptionGroupConfig {
     pub consume_from_min_enable: bool,
     pub consume_message_orderly: bool,
     pub consume_timeout_minute: i32,
+    /// Gantry extension: when an administrator created the group on this broker group, in Unix ms. It is no setting,
+    /// so only slaves get it; see [`SubscriptionGroupConfig::settings`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declared_ms: Option<i64>,
     /// Gantry extension: topics that the group may not read (UPDATE_AND_GET_GROUP_FORBIDDEN). Java keeps them in a
     /// table beside the groups.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -32,6 +36,13 @@ pub struct SubscriptionGroupConfig {
     pub which_broker_when_consume_slowly: i64,
 }
 
+impl SubscriptionGroupConfig {
+    /// Returns the configuration without its time of creation, which differs between broker groups.
+    pub fn settings(&self) -> SubscriptionGroupConfig {
+        SubscriptionGroupConfig { declared_ms: None, ..self.clone() }
+    }
+}
+
 impl Default for SubscriptionGroupConfig {
     fn default() -> Self {
         Self {
@@ -42,6 +53,7 @@ impl Default for SubscriptionGroupConfig {
             consume_from_min_enable: true,
             consume_message_orderly: false,
             consume_timeout_minute: 15,
+            declared_ms: None,
             forbidden_topics: BTreeSet::new(),
             group_name: String::new(),
             group_retry_policy: GroupRetryPolicy::default(),

@@ -78,6 +78,9 @@ pub struct StartTime {
     /// Whether its consumers also want older messages, from a time that only they know (`CONSUME_FROM_TIMESTAMP`).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub reads_older: bool,
+    /// When it first contacted the topic, in Unix ms. Absent if that is unknown, which counts as long ago.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joined_ms: Option<i64>,
 }
 
 impl StartTime {
@@ -86,7 +89,7 @@ impl StartTime {
 
     /// Returns the start of a consumer group that wants no message from before `time_ms`.
     pub const fn at(time_ms: i64) -> StartTime {
-        StartTime { time_ms, reads_older: false }
+        StartTime { time_ms, reads_older: false, joined_ms: None }
     }
 }
 

@@ -34,6 +34,8 @@ headers! {
         topic_seq: Option<i32> = "topicSeq",
         /// Index of the first group, in name order.
         group_seq: Option<i32> = "groupSeq",
+        /// Gantry extension: a slave asks for the groups as they are stored, with their times of creation.
+        as_stored: bool = "asStored" or false,
     }
 
     /// The response to a request for a page.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::headers;
 
-/// `init_mode`: a new group starts at the first message. With any other value it starts near the end.
+/// `init_mode`: a new group starts at the first message. With any other value it starts like a default push consumer.
 pub const POP_FROM_FIRST: i32 = 0;
 /// `init_mode`, a Gantry extension: a new group gets QUERY_NOT_FOUND until a [`StartPopGroup`] has started it.
 pub const POP_AFTER_START: i32 = 100;

@@ -1,5 +1,5 @@
-//! Headers for transactions: commit or rollback (37), transaction checks (39) and admin requests (323, 19001). See
-//! "Transactions" in docs/internals/protocol.md.
+//! Headers for transactions: commit or rollback (37), transaction checks (39) and admin requests (323, 19001, 19005).
+//! See "Transactions" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
 
@@ -45,6 +45,16 @@ headers! {
     ResumeCheckHalfMessage<'a> {
         /// The offset message id of the half message, or of the record of a discarded transaction.
         msg_id: Cow<'a, str> = "msgId",
+    }
+
+    /// DECIDE_TRANSACTION (19005), a Gantry extension: an administrator commits or rolls back a transaction.
+    DecideTransaction<'a> {
+        /// The offset message id of the half message, or of the record of a discarded transaction.
+        msg_id: Cow<'a, str> = "msgId",
+        /// The unique key that this record must have, if it has one.
+        transaction_id: Option<Cow<'a, str>> = "transactionId",
+        /// Whether to deliver the message.
+        commit: bool = "commit",
     }
 
     /// GET_OPEN_TRANSACTIONS (19001), a Gantry extension.

@@ -143,6 +143,9 @@ table! {
     /// Backlog, in percent of the machine's memory, above which a consumer counts as far behind; see `slaveReadEnable`.
     /// Slaves use 10 less, so that consumers do not alternate between replicas.
     accessMessageInMemoryMaxRatio: Number(0..=90) = 40, Restart;
+    /// For how long a topic counts as new: after its first consumer group has started, and after a queue's first
+    /// message. A consumer group that starts in that time also gets the earlier messages.
+    newTopicMillis: Millis(0..=604_800_000) = 86_400_000, Restart;
     /// Whether consumers may filter messages with SQL92 expressions. It has no cost for other consumers. Java's default
     /// is `false`.
     enablePropertyFilter: Flag = true, Restart;
@@ -193,11 +196,12 @@ table! {
     /// Time before the first status check of a half message. The message property `CHECK_IMMUNITY_TIME_IN_SECONDS`
     /// takes precedence.
     transactionTimeOut: Millis(1..=3_600_000) = 6_000, Restart;
-    /// Time between status checks of a half message.
+    /// Time between status checks of a half message. Without `transactionCheckMax`, it doubles with each check from the
+    /// 15th on, up to 20 times this value.
     transactionCheckInterval: Millis(10..=3_600_000) = 30_000, Restart;
-    /// The number of status checks after which a half message is discarded. A check counts only if a producer was
-    /// connected.
-    transactionCheckMax: Number(1..=1_000) = 15, Restart;
+    /// The number of status checks after which a half message is discarded, although its transaction may have
+    /// committed. 0 discards none. Java's default is 15.
+    transactionCheckMax: Number(0..=1_000) = 0, Restart;
     /// Maximum number of status checks per second.
     transactionCheckRate: Number(1..=1_000_000) = 1_000, Restart;
 

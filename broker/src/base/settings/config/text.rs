@@ -65,7 +65,7 @@ mod tests {
             maxMessageSize=1025 maxParkedPulls=9 maxRelayed=9 maxTransferBytesOnMessageInMemory=4097 \
             maxTransferCountOnMessageInMemory=9 maxUnansweredBytes=1025 maxUnansweredSends=9 \
             maxUnflushedBytes=2000000 messageDelayLevel=90s namesrvAddr=a:1;b:2 offsetReplicationInterval=10 openFilesReserve=17 proxyProtocolFrom=fd00::/8 regionId=r \
-            pageCacheKeepBytes=0 startWithoutRepair=true secureListenPort=6 tls.config.file=/tls \
+            newTopicMillis=9 pageCacheKeepBytes=0 startWithoutRepair=true secureListenPort=6 tls.config.file=/tls \
             registerNameServerPeriod=10001 serverChannelMaxIdleTimeSeconds=9 slaveReadEnable=true slaveTimeout=9 \
             recallMessageEnable=false timerEntriesInMemory=300 timerMaxDelaySec=9 timerMaxPendingRatio=9 timerWheelEnable=false \
             storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 workerThreads=9 writeGraceMillis=9 writeTimeoutMillis=101";

@@ -10,6 +10,7 @@ use protocol::names::MAX_GROUP;
 use protocol::requests::{DeleteSubscriptionGroup, GetPage, GetPageReply, GroupName, UpdateGroupForbidden};
 
 use super::{attributes, pages};
+use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::catalog::limits;
 use crate::catalog::tables::MAX_CONFIG;
@@ -48,7 +49,9 @@ fn validate(
         return Err(ResponseError::invalid(remark));
     }
 
-    let old = broker.groups.get(&group.group_name).map(Arc::unwrap_or_clone).unwrap_or_default();
+    let declared = || SubscriptionGroupConfig { declared_ms: Some(now_ms()), ..Default::default() };
+    let old = broker.groups.get(&group.group_name).map_or_else(declared, Arc::unwrap_or_clone);
+    group.declared_ms = None;
     group.attributes = attributes::GROUP.apply_map(old.attributes, &group.attributes)?;
     // Forbidden topics count towards the size limit.
     group.forbidden_topics = old.forbidden_topics;
@@ -59,14 +62,15 @@ fn validate(
             format!("group[{}]: {bytes} bytes of settings are more than {MAX_CONFIG}", group.group_name);
         return Err(ResponseError::invalid(remark));
     }
-    Ok(group)
+    Ok(SubscriptionGroupConfig { declared_ms: old.declared_ms, ..group })
 }
 
 /// Returns all groups, or a page of them.
 pub fn all(broker: &Broker, r: &GetPage) -> HandlerResult {
     let (all, data_version) = broker.groups.snapshot();
     let page = pages::page(&all, r.group_seq).iter();
-    let groups = page.map(|group| (group.group_name.clone(), (**group).clone())).collect();
+    let listed = |group: &SubscriptionGroupConfig| if r.as_stored { group.clone() } else { group.settings() };
+    let groups = page.map(|group| (group.group_name.clone(), listed(group))).collect();
     let reply =
         GetPageReply { total_topic_num: None, total_group_num: r.group_seq.map(|_| all.len() as i32) };
     HandlerResult::fields_and_bytes(reply, SubscriptionGroupWrapper::new(groups, data_version).encode())

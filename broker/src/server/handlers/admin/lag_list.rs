@@ -118,7 +118,11 @@ fn group_lag(broker: &Broker, group: &str) -> GroupLag {
         group: group.to_owned(),
         topics: topics.into_iter().map(topic_lag).collect(),
         has_only_offsets: config.is_none(),
-        settings: config.as_deref().filter(|config| **config != new_group(group)).cloned().map(Box::new),
+        settings: config
+            .as_ref()
+            .map(|config| config.settings())
+            .filter(|it| *it != new_group(group))
+            .map(Box::new),
         model: connected.as_ref().map(|connected| connected.message_model),
         clients: connected.into_iter().flat_map(|it| it.connection_set).map(|it| it.client_id).collect(),
         is_popping,

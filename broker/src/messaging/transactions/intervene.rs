@@ -1,15 +1,16 @@
-//! Restarts the checks of a half message (RESUME_CHECK_HALF_MESSAGE). A discarded transaction is reopened by storing
-//! its half message again.
+//! An administrator's requests about one transaction: restart its checks (RESUME_CHECK_HALF_MESSAGE), or commit it or
+//! roll it back (DECIDE_TRANSACTION). A discarded transaction is first reopened, by storing its half message again.
 
 use std::time::Instant;
 
 use protocol::message::{self, Decoded, NewRecord, Record};
 use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC};
-use protocol::requests::ResumeCheckHalfMessage;
+use protocol::requests::{DecideTransaction, ResumeCheckHalfMessage, physical_offset};
 use store::{Batch, Purpose};
 
-use super::resolve::not_open;
-use super::{TransactionContext, checks, half};
+use super::origin::Origin;
+use super::resolve::{Resolution, not_open};
+use super::{TransactionContext, checks, half, superseded};
 use crate::base::clock::now_ms;
 use crate::base::error::{ResponseError, append_error};
 use crate::base::quotas;
@@ -28,32 +29,64 @@ pub fn resume(
     r: &ResumeCheckHalfMessage<'_>,
     may_block: bool,
 ) -> Result<Option<AckCondition>, ResponseError> {
-    let id = &*r.msg_id;
+    let (physical, ack_condition) = find_or_reopen(context, &r.msg_id, None, may_block)?;
+    if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
+        return Err(not_open(physical));
+    }
+
+    if let Some(group) = context.transactions.group_of(physical) {
+        checks::send_check(context, &group, physical, 0);
+    }
+    Ok(ack_condition)
+}
+
+/// Commits a transaction or rolls it back, in place of its producer. Blocks on disk I/O.
+///
+/// # Errors
+/// The id is not that of a half message, or the transaction is already resolved.
+pub fn decide(
+    context: &TransactionContext,
+    r: &DecideTransaction<'_>,
+    may_block: bool,
+) -> Result<Option<AckCondition>, ResponseError> {
+    let (physical, _) = find_or_reopen(context, &r.msg_id, r.transaction_id.as_deref(), may_block)?;
+    // The producer's decision about another copy of the half message comes first.
+    superseded::end_resolved_here(context, &[physical]);
+
+    let resolution = if r.commit { Resolution::Commit } else { Resolution::RollBack };
+    context.transactions.resolve_or_reject(context, physical, resolution)
+}
+
+/// Returns the current physical offset of the half message with an offset message id.
+fn find_or_reopen(
+    context: &TransactionContext,
+    id: &str,
+    transaction_id: Option<&str>,
+    may_block: bool,
+) -> Result<(u64, Option<AckCondition>), ResponseError> {
     let no_id = || {
         ResponseError::invalid(format!("msgId {id} is no offset id, which has 32 or 56 hexadecimal digits"))
     };
-    let physical = r.physical_offset().and_then(|at| u64::try_from(at).ok()).ok_or_else(no_id)?;
+    let physical = physical_offset(id).ok_or_else(no_id)?;
 
-    let missing = || by_offset::missing(physical as i64);
-    let bytes = by_offset::message(context, physical as i64, may_block)?;
-    let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
+    let bytes = by_offset::message(context, physical, may_block)?;
+    let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
+        return Err(by_offset::missing(physical));
+    };
+    // If a failover lost the end of the log, another half message may be at this offset.
+    if !record.matches_ids(&[transaction_id]) {
+        return Err(ResponseError::failed(format!("message {id} belongs to another transaction")));
+    }
     quotas::charge_copy(bytes.len())?;
 
     let (physical, ack_condition) = match record.topic {
-        HALF_TOPIC => (physical, None),
+        HALF_TOPIC => (Origin::of(&record).physical, None),
         CHECK_MAX_TIME_TOPIC => reopen(context, &record)?,
         topic => {
             return Err(ResponseError::failed(format!("message {id} of topic {topic} is no half message")));
         }
     };
-
-    if !context.transactions.with_open(context, |open| open.restart_checks(physical, now_ms()))? {
-        return Err(not_open(physical));
-    }
-    if let Some(group) = context.transactions.group_of(physical) {
-        checks::send_check(context, &group, physical, 0);
-    }
-    Ok(ack_condition)
+    Ok((context.transactions.locate(context, physical)?, ack_condition))
 }
 
 /// Stores the half message of a discarded transaction again. Returns its physical offset.
