@@ -1,5 +1,6 @@
 //! The ledger at the application, under `gantry up`, with faults and manifest edits.
 
+mod defaults;
 mod drill;
 mod events;
 mod full_disks;

@@ -57,21 +57,25 @@ pub fn output(command: &mut Command) -> String {
 /// # Panics
 /// When the second run fails.
 pub fn isolate_network() -> bool {
-    let is_isolated = isolate("--net");
-    if is_isolated {
-        output(Command::new("ip").args(["link", "set", "lo", "up"]));
-    }
-    is_isolated
+    isolate(&["--net"])
 }
 
 /// As [`isolate_network`], with a mount namespace.
 pub fn isolate_mounts() -> bool {
-    isolate("--mount")
+    isolate(&["--mount"])
 }
 
-fn isolate(namespace: &str) -> bool {
+/// As [`isolate_network`], with a mount namespace too.
+pub fn isolate_network_and_mounts() -> bool {
+    isolate(&["--net", "--mount"])
+}
+
+fn isolate(namespaces: &[&str]) -> bool {
     const ISOLATED: &str = "TEST_ISOLATED";
-    if std::env::var_os(ISOLATED).is_some_and(|entered| entered == namespace) {
+    if std::env::var(ISOLATED).is_ok_and(|entered| entered == namespaces.concat()) {
+        if namespaces.contains(&"--net") {
+            output(Command::new("ip").args(["link", "set", "lo", "up"]));
+        }
         return true;
     }
 
@@ -79,9 +83,10 @@ fn isolate(namespace: &str) -> bool {
     if !rustix::process::getuid().is_root() {
         test.arg("--map-root-user");
     }
-    test.arg(namespace).arg(std::env::current_exe().expect("this test has a path")).env(ISOLATED, namespace);
+    test.args(namespaces).arg(std::env::current_exe().expect("this test has a path"));
+    test.env(ISOLATED, namespaces.concat()).args(["--nocapture", "--include-ignored", "--exact"]);
     let thread = std::thread::current();
-    let report = output(test.args(["--nocapture", "--exact", thread.name().expect("a test has a name")]));
+    let report = output(test.arg(thread.name().expect("a test has a name")));
     assert!(report.contains(" 1 passed;"), "{report}");
     print!("{report}");
     false

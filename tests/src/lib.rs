@@ -4,6 +4,7 @@
 //! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
 //! - Single processes: [`server`], [`lone_broker`], [`proxy`], [`gateway`], [`java`]; [`command`] starts them and
 //!   [`process`] inspects them; [`volume`] gives them small disks and [`filler`] fills those; [`cgroup`] limits their memory
+//! - Faults of a machine: a [`disk`] loses its power, and a [`partition`] cuts a broker off from the other servers
 //! - Replication: [`group`] connects brokers, with or without controllers, through a [`relay`]; [`replica`] and [`logs`]
 //!   compare commit logs
 //! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
@@ -23,6 +24,7 @@ pub mod cluster;
 pub mod command;
 pub mod connection;
 pub mod consumer;
+pub mod disk;
 pub mod filler;
 pub mod gateway;
 pub mod group;
@@ -35,6 +37,7 @@ pub mod lone_broker;
 pub mod migration;
 pub mod mutate;
 pub mod options;
+pub mod partition;
 pub mod pending_messages;
 pub mod process;
 pub mod proxy;

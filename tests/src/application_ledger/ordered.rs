@@ -180,19 +180,7 @@ impl<'a, P: Platform> Run<'a, P> {
 
     /// Waits until the cluster has this many broker groups, and no change is pending.
     pub fn await_settled(&mut self, count: usize) -> Result<(), String> {
-        self.wait("the cluster is settled", |run| {
-            let cluster = run.platform.cluster();
-            let status = &cluster["status"];
-            let groups = items(&status["brokers"]["groupStatuses"]);
-
-            status["observedGeneration"] == cluster["metadata"]["generation"]
-                && items(&status["conditions"])
-                    .iter()
-                    .any(|c| c["type"] == "Ready" && c["reason"] == "AllInSync")
-                && items(&status["topics"]["moves"]).is_empty()
-                && groups.len() == count
-                && groups.iter().all(|group| group["state"] == "Active")
-        })
+        self.wait("the cluster is settled", |run| is_settled(&run.platform.cluster(), count))
     }
 
     /// Waits until both consumer groups have received a new message of every key.
@@ -236,10 +224,22 @@ impl<'a, P: Platform> Run<'a, P> {
     }
 }
 
-fn parse(text: &str) -> Record<'_> {
+/// Returns whether a cluster has this many broker groups, and no change is pending.
+pub(super) fn is_settled(cluster: &Value, count: usize) -> bool {
+    let status = &cluster["status"];
+    let groups = items(&status["brokers"]["groupStatuses"]);
+
+    status["observedGeneration"] == cluster["metadata"]["generation"]
+        && items(&status["conditions"]).iter().any(|c| c["type"] == "Ready" && c["reason"] == "AllInSync")
+        && items(&status["topics"]["moves"]).is_empty()
+        && groups.len() == count
+        && groups.iter().all(|group| group["state"] == "Active")
+}
+
+pub(super) fn parse(text: &str) -> Record<'_> {
     Record::parse(text).expect("the workload writes valid lines")
 }
 
-fn items(list: &Value) -> &[Value] {
+pub(super) fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }

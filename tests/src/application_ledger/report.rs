@@ -175,7 +175,7 @@ impl ProducerReport {
 }
 
 impl ConsumerReport {
-    fn count(&self, finding: Finding) -> usize {
+    pub(super) fn count(&self, finding: Finding) -> usize {
         self.findings.get(&finding).map_or(0, Vec::len)
     }
 

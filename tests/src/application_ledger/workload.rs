@@ -125,15 +125,20 @@ impl Workload {
         self.send("resume");
     }
 
+    /// Makes the default clients send 1 MiB to a broker group, and returns the lines that were recorded meanwhile.
+    pub fn send_large(&mut self, broker_name: &str) -> String {
+        self.execute(&format!("large {broker_name}"))
+    }
+
+    /// Makes the default clients try to send and to pull without credentials, and returns the lines that were recorded
+    /// meanwhile.
+    pub fn try_without_credentials(&mut self, broker_name: &str) -> String {
+        self.execute(&format!("anonymous {broker_name}"))
+    }
+
     /// Returns the progress of the load, with all that happened before this call.
     pub fn progress(&mut self) -> &mut Progress {
-        self.send("note poll");
-        poll("the workload to respond", DEADLINE, ECHO_INTERVAL, || {
-            self.assert_running();
-            let lines = self.read_new_lines();
-            self.progress.add(&Record::parse(&lines).expect("the workload writes valid lines"));
-            lines.contains(" note poll\n")
-        });
+        self.follow();
         &mut self.progress
     }
 
@@ -210,6 +215,26 @@ impl Workload {
             }
             std::thread::sleep(AUDIT_INTERVAL);
         }
+    }
+
+    fn execute(&mut self, command: &str) -> String {
+        self.follow();
+        self.send(command);
+        self.follow()
+    }
+
+    /// Waits until all commands are executed. Adds the new lines to the progress, and returns them.
+    fn follow(&mut self) -> String {
+        let mut lines = String::new();
+        self.send("note poll");
+        poll("the workload to respond", DEADLINE, ECHO_INTERVAL, || {
+            self.assert_running();
+            lines.push_str(&self.read_new_lines());
+            lines.contains(" note poll\n")
+        });
+
+        self.progress.add(&Record::parse(&lines).expect("the workload writes valid lines"));
+        lines
     }
 
     fn send(&mut self, command: &str) {

@@ -24,6 +24,8 @@ pub(super) struct Reported {
     addresses: Option<Addresses>,
     /// The file that clients trust, if the cluster has TLS.
     ca: Option<PathBuf>,
+    /// The directory with the credentials of the generated application user, if there is one.
+    credentials: Option<PathBuf>,
     members: BTreeSet<String>,
     /// By broker name. Without an election, the master is the first member.
     elected: BTreeMap<String, String>,
@@ -66,6 +68,14 @@ impl Cluster {
     /// Returns the file that clients trust.
     pub fn ca(&self) -> PathBuf {
         self.reported().ca.clone().expect("the cluster is ready and has TLS")
+    }
+
+    /// Returns `NAME:PASSWORD` of the generated application user, if `gantry up` has printed where they are.
+    pub fn application_user(&self) -> Option<String> {
+        let dir = self.reported().credentials.clone()?;
+        let read =
+            |key| std::fs::read_to_string(dir.join(key)).expect("the printed directory has the credentials");
+        Some(format!("{}:{}", read("username").trim(), read("password").trim()))
     }
 
     /// Returns the cluster with its status from the control socket. Unlike `gantry explain`, this causes no reconcile.
@@ -114,11 +124,17 @@ impl Cluster {
 
     /// Stops all processes, cleanly or as a crash would, and waits until the cluster is ready again.
     pub fn restart_all(&mut self, is_clean: bool, environment: Environment<'_>) {
+        self.restart_after(is_clean, environment, || ());
+    }
+
+    /// As [`Cluster::restart_all`], and calls `meanwhile` while no process runs.
+    pub fn restart_after(&mut self, is_clean: bool, environment: Environment<'_>, meanwhile: impl FnOnce()) {
         if is_clean {
             self.gantry().signal(Signal::TERM);
             until("gantry up to stop", || !self.gantry().is_running());
         }
         self.crash();
+        meanwhile();
 
         self.reported().addresses = None;
         self.respawn(environment);
@@ -159,6 +175,7 @@ impl Reported {
                 self.addresses =
                     Some(Addresses { name_servers: field("name_server"), proxy: field("proxy") });
                 self.ca = event["ca"].as_str().map(PathBuf::from);
+                self.credentials = event["credentials"].as_str().map(PathBuf::from);
             }
             "ready" => self.members.extend([field("member")]),
             "elected" => {

@@ -13,7 +13,7 @@ import java.util.Map;
  * Arguments: the name servers, the proxy's endpoints, and the mean time in ms between two messages of a producer.
  * They may be followed by a time in ms and the names of {@link NamedClients}, which then start that far apart instead.
  * Or they are followed by "keys" and a {@link Topic}, for ordered producers in every language. The time is then that of one key.
- * Or they are followed by "load", for the {@link LoadClients}.
+ * Or they are followed by "load", for the {@link LoadClients}, or by "defaults", for the {@link DefaultClients}.
  * Each line of input is a command, and the end of input ends the record.
  *
  * <pre>
@@ -21,6 +21,8 @@ import java.util.Map;
  * switch GROUP                  replaces it with a consumer of the group's other SDK
  * lag GROUP [BROKER...]         keeps its consumer some seconds behind on these broker groups, and on no other
  * suspend, resume               stops or continues the pulls of the load's consumer, which stays connected
+ * large BROKER                  makes the default clients send 1 MiB to a broker group
+ * anonymous BROKER              makes them try to send, and to pull from a broker group, without credentials
  * event TEXT, note TEXT         are copied to the record, as is acks sync|async
  * stop                          stops the producers, and starts all consumers that are offline
  * audit                         lists the dead letters
@@ -35,6 +37,7 @@ public final class Main {
     private final Map<String, ConsumerGroup> groups = new LinkedHashMap<>();
     private final List<Sender> senders = new ArrayList<>();
     private LoadClients load;
+    private DefaultClients defaults;
 
     private Main(Addresses addresses) {
         this.addresses = addresses;
@@ -53,6 +56,8 @@ public final class Main {
                 main.startKeys(intervalMs, Topic.shared(arguments[4]));
             } else if (arguments[3].equals("load")) {
                 main.startLoad(intervalMs);
+            } else if (arguments[3].equals("defaults")) {
+                main.startDefaults(intervalMs);
             } else {
                 main.startNamed(intervalMs, Long.parseLong(arguments[3]), List.of(arguments).subList(4, arguments.length));
             }
@@ -154,6 +159,19 @@ public final class Main {
         load.sender.startSteady(intervalMs, LoadClients.THREADS);
     }
 
+    private void startDefaults(long intervalMs) throws Exception {
+        defaults = new DefaultClients(addresses);
+        defaults.groups.forEach(this::add);
+        groups.values().forEach(ConsumerGroup::goOnline);
+        senders.addAll(List.of(defaults.sync, defaults.async, defaults.keyed));
+        Setup.awaitConsumers(addresses, groups.values());
+
+        Journal.write("start");
+        defaults.sync.start(intervalMs, 1);
+        defaults.async.start(intervalMs, 1);
+        defaults.keyed.startEachKey(intervalMs * Sender.KEYS);
+    }
+
     private void add(ConsumerGroup group) {
         groups.put(group.name, group);
     }
@@ -167,10 +185,21 @@ public final class Main {
             case "lag" -> groups.get(words[1]).lagOn(List.of(words).subList(2, words.length));
             case "suspend" -> load.consumer.suspend();
             case "resume" -> load.consumer.resume();
+            case "large" -> defaults.sendLarge(words[1]);
+            case "anonymous" -> defaults.tryWithoutCredentials(words[1]);
             case "event", "note", "acks" -> Journal.write(line);
             case "stop" -> stop();
-            case "audit" -> DeadLetters.audit(addresses, groups.keySet());
+            case "audit" -> audit();
             default -> throw new IllegalArgumentException("unknown command: " + line);
+        }
+    }
+
+    /** The default clients have no administrator and fail no message, so a dead letter of theirs counts as undelivered. */
+    private void audit() throws Exception {
+        if (defaults == null) {
+            DeadLetters.audit(addresses, groups.keySet());
+        } else {
+            Journal.write("audited");
         }
     }
 

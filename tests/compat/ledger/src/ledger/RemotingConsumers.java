@@ -14,9 +14,14 @@ import org.apache.rocketmq.common.message.MessageQueue;
 
 /** The consumers of the remoting client. By default, a listener gets one message per call. */
 record RemotingConsumers(Addresses addresses) {
-    /** Spaces may pad the body. */
+    /** A space and any padding may follow the ID in the body. */
     static String id(Message message) {
-        return new String(message.getBody(), StandardCharsets.UTF_8).stripTrailing();
+        byte[] body = message.getBody();
+        int length = 0;
+        while (length < body.length && body[length] != ' ') {
+            length++;
+        }
+        return new String(body, 0, length, StandardCharsets.UTF_8);
     }
 
     Tasks.Task push(ConsumerGroup group) throws MQClientException {

@@ -13,7 +13,7 @@ import java.util.concurrent.TimeUnit;
 final class Sender {
     private static final long RETRY_PAUSE_MS = 200;
     /** tests/src/application_ledger/ordered.rs expects this number. */
-    private static final int KEYS = 8;
+    static final int KEYS = 8;
 
     enum Kind { PLAIN, ORDERED, TRANSACTION }
 
@@ -148,7 +148,8 @@ final class Sender {
         pause(1);
     }
 
-    private void sendOnce(Outgoing message) {
+    /** Sends one message without repeating it. A synchronous producer returns when the result is recorded. */
+    void sendOnce(Outgoing message) {
         Journal.write("send", name, message.id(), kind == Kind.TRANSACTION ? "transaction" : "plain");
         attempt(message);
     }
