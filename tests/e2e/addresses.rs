@@ -7,6 +7,7 @@ use std::time::Duration;
 use protocol::codes::RequestCode;
 use protocol::requests::Fields;
 use serde_json::Value;
+use testkit::light;
 use tests::connection::Connection;
 
 use crate::cluster::{Cluster, LONG, Manifest};
@@ -46,7 +47,7 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
     }
     figures.push(move_slave(&cluster));
     let before = cluster.uids("ways-broker");
-    cluster.patch(r#"{"listeners": [{"name": "internal", "type": "PodService", "port": 10911}]}"#);
+    cluster.patch(&format!("{{\"listeners\": {}}}", light::listeners("PodService")));
     cluster.until_settled(LONG);
     assert_eq!(before, cluster.uids("ways-broker"), "no broker restarts for a listener");
     let status = cluster.status();

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use testkit::campaign::size;
+use testkit::light;
 
 use crate::cluster::{Cluster, LONG, Manifest, pod_name};
 use crate::install::{NEXT_VERSION, PREFIX, VERSION};
@@ -55,8 +56,8 @@ pub fn admission(kube: &Kube, namespace: &str) -> String {
 
     let directory = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| directory.path().join(name).display().to_string();
-    std::fs::write(path("cluster.yaml"), format!("{}  version: {NEXT_VERSION}\n", manifest.text()))
-        .expect("a file");
+    let upgraded = format!("{}  version: {NEXT_VERSION}\n", manifest.text());
+    std::fs::write(path("cluster.yaml"), light::manifest(&upgraded)).expect("a file");
     let plan = gantry(namespace, &["plan", "--live", &path("cluster.yaml")]);
     assert_eq!(plan.status.code(), Some(0), "the plan has nothing to do: {}", combined_output(&plan));
     check_report(&cluster, &path("report.tar.gz"));

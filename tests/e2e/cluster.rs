@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use manifest::{API_VERSION, FORMER_API_VERSION};
 use serde_json::Value;
 use testkit::campaign::size;
+use testkit::light;
 
 use crate::kube::{Kube, until};
 use crate::load::{Load, Options, client_pod};
@@ -73,11 +75,16 @@ pub struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// Applies a manifest in this namespace.
+    /// Applies a manifest in this namespace, with the [light] values in the fields that it omits.
     ///
     /// # Panics
     /// When the API server rejects it.
     pub fn apply(kube: &'a Kube, namespace: &str, manifest: &str) -> Cluster<'a> {
+        Cluster::apply_unchanged(kube, namespace, &light::manifest(manifest))
+    }
+
+    /// Applies a manifest whose omitted fields get the product's defaults.
+    pub fn apply_unchanged(kube: &'a Kube, namespace: &str, manifest: &str) -> Cluster<'a> {
         let cluster = Cluster::named(kube, namespace, manifest);
         kube.apply(namespace, manifest);
         cluster
@@ -106,8 +113,12 @@ impl<'a> Cluster<'a> {
     pub fn named(kube: &'a Kube, namespace: &str, manifest: &str) -> Cluster<'a> {
         let after = manifest.split_once("\nmetadata:").and_then(|(_, rest)| rest.split_once("name: "));
         let name = after.and_then(|(_, rest)| rest.split([' ', '\n', ',']).next());
-        let name = name.expect("a manifest with a name").to_owned();
-        Cluster { kube, namespace: namespace.to_owned(), name, applied: Instant::now() }
+        Cluster::existing(kube, namespace, name.expect("a manifest with a name"))
+    }
+
+    /// Returns a handle for the cluster with this name.
+    pub fn existing(kube: &'a Kube, namespace: &str, name: &str) -> Cluster<'a> {
+        Cluster { kube, namespace: namespace.to_owned(), name: name.to_owned(), applied: Instant::now() }
     }
 
     /// Waits with `kubectl wait` until the cluster is Ready, and returns the time since it was applied.
@@ -126,7 +137,10 @@ impl<'a> Cluster<'a> {
     /// Returns the object.
     pub fn get(&self) -> Option<Value> {
         let Cluster { kube, namespace, name, .. } = self;
-        kube.get(&format!("/apis/gantry.rs/v1/namespaces/{namespace}/rocketmqclusters/{name}"))
+        let get =
+            |api: &str| kube.get(&format!("/apis/{api}/namespaces/{namespace}/rocketmqclusters/{name}"));
+        // The definitions of the previous release have only the former version.
+        get(API_VERSION).or_else(|| get(FORMER_API_VERSION))
     }
 
     /// Returns its status, or null if it cannot be read.
@@ -141,17 +155,36 @@ impl<'a> Cluster<'a> {
 
     /// Waits until a condition has this status and reason, for the present spec, and returns its message.
     pub fn until_condition(&self, kind: &str, status: &str, reason: &str, limit: Duration) -> String {
-        until(&format!("{}/{}: {kind}={status} ({reason})", self.namespace, self.name), limit, || {
-            let cluster = self.get().ok_or("it cannot be read")?;
-            let found = cluster["status"]["conditions"].as_array().into_iter().flatten();
-            let found = found.filter(|condition| condition["type"] == kind).find(|condition| {
-                condition["status"] == status
-                    && condition["reason"] == reason
-                    && condition["observedGeneration"] == cluster["metadata"]["generation"]
-            });
-            let message = found.map(|condition| condition["message"].as_str().unwrap_or_default().to_owned());
-            message.ok_or_else(|| format!("{}", cluster["status"]["conditions"]))
-        })
+        self.until_matching(kind, status, Some(reason), limit)
+    }
+
+    /// As [`Cluster::until_condition`], with any reason.
+    pub fn until_status(&self, kind: &str, status: &str, limit: Duration) -> String {
+        self.until_matching(kind, status, None, limit)
+    }
+
+    fn until_matching(&self, kind: &str, status: &str, reason: Option<&str>, limit: Duration) -> String {
+        until(
+            &format!(
+                "{}/{}: {kind}={status} ({})",
+                self.namespace,
+                self.name,
+                reason.unwrap_or("any reason")
+            ),
+            limit,
+            || {
+                let cluster = self.get().ok_or("it cannot be read")?;
+                let found = cluster["status"]["conditions"].as_array().into_iter().flatten();
+                let found = found.filter(|condition| condition["type"] == kind).find(|condition| {
+                    condition["status"] == status
+                        && reason.is_none_or(|reason| condition["reason"] == reason)
+                        && condition["observedGeneration"] == cluster["metadata"]["generation"]
+                });
+                let message =
+                    found.map(|condition| condition["message"].as_str().unwrap_or_default().to_owned());
+                message.ok_or_else(|| format!("{}", cluster["status"]["conditions"]))
+            },
+        )
     }
 
     /// Waits until the operator has observed the current spec and the cluster is Ready with no change pending.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use testkit::campaign::size;
+use testkit::light;
 use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG};
@@ -79,7 +80,8 @@ fn check(kube: &Kube, namespace: &str, name: &str) -> String {
     if is_secured {
         crate::access::create_admin(kube, namespace, "orders-admin");
     }
-    let cluster = Cluster::apply(kube, namespace, &example(name));
+    let manifest = if is_secured { example(name) } else { light::open_manifest(&example(name)) };
+    let cluster = Cluster::apply_unchanged(kube, namespace, &manifest);
     let time = cluster.wait_ready(LONG);
     if is_secured {
         cluster.until_condition("Secured", "True", "Protected", LONG);

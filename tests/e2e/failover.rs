@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use testkit::campaign::size;
+use testkit::light;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name};
 use crate::examples::example;
@@ -24,7 +25,8 @@ pub fn failover(kube: &Kube, namespace: &str) -> String {
     let apart = "    scheduling: { antiAffinity: Required }\n";
     // Volumes stay on their nodes, so a drain has to take a member of each group at once.
     let brokers = format!("{apart}  brokers:\n{apart}    rollout: {{ maxGroupsInParallel: 2 }}\n");
-    let cluster = Cluster::apply(kube, namespace, &example("failover").replace("  brokers:\n", &brokers));
+    let manifest = light::open_manifest(&example("failover").replace("  brokers:\n", &brokers));
+    let cluster = Cluster::apply_unchanged(kube, namespace, &manifest);
     let mut figures = vec![format!("Ready in {:.0} s", cluster.wait_ready(LONG).as_secs_f64())];
     let load = cluster.load(&Options::default());
     let events: [(&str, Event, bool); 6] = [

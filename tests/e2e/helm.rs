@@ -1,8 +1,12 @@
-//! Tests `helm --wait` with the chart `gantry-cluster`. Helm 4 judges custom resources by their status; Helm 3 does not.
+//! Tests the chart `gantry-cluster`: without values, and with `helm --wait`. Helm 4 judges custom resources by their status;
+//! Helm 3 does not.
 
 use std::process::Output;
 
+use testkit::light;
+
 use crate::cluster::{Cluster, LONG};
+use crate::defaults;
 use crate::install::root;
 use crate::kube::{Kube, script};
 use crate::tools::combined_output;
@@ -10,7 +14,17 @@ use crate::tools::combined_output;
 const VALUES: &str = r#"{"nameServers":{"replicas":1},"brokers":{"groups":1,"replicasPerGroup":1,"storage":{"size":"1Gi"},
     "config":{"mappedFileSizeCommitLog":"64MiB"},"rollout":{"window":[{"schedule":"0 2 29 2 *","duration":"1m"}]}}}"#;
 
-pub fn wait(kube: &Kube, namespace: &str) -> String {
+/// The cluster without values starts while the others are tested.
+pub fn helm(kube: &Kube, namespace: &str) -> String {
+    let without_values = defaults::install(kube, namespace);
+    let waited = wait(kube, namespace);
+    format!("{waited}; {}", defaults::check(without_values))
+}
+
+fn wait(kube: &Kube, namespace: &str) -> String {
+    let mut spec = serde_json::from_str(VALUES).expect("valid JSON");
+    light::complete(&mut spec);
+
     let helm = |program: &str, args: &str| -> Output {
         let mut command = script();
         command.env("HELM", program).current_dir(root()).arg("helm").args(args.split_whitespace());
@@ -20,11 +34,11 @@ pub fn wait(kube: &Kube, namespace: &str) -> String {
             "-n",
             namespace,
             "--set-json",
-            &format!("spec={}", VALUES.replace('\n', "")),
+            &format!("spec={spec}"),
         ]);
         command.output().expect("helm starts")
     };
-    let cluster = |name: &str| Cluster::named(kube, namespace, &format!("\nmetadata: name: {name}"));
+    let cluster = |name: &str| Cluster::existing(kube, namespace, name);
 
     let no_class = "--timeout 15s --set spec.brokers.storage.storageClassName=none";
     let failed = helm("helm4", &format!("install bad {no_class}"));

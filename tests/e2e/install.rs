@@ -15,6 +15,8 @@ pub const SYSTEM: &str = "gantry-system";
 /// The workspace version, which new clusters get. [`NEXT_VERSION`] is the upgrade target.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub const NEXT_VERSION: &str = "1.0.1";
+/// This build also runs under the version of the previous release, whose own programs take minutes to compile.
+pub const PREVIOUS_VERSION: &str = "0.3.0";
 
 /// Image name prefix under which nodes find the preloaded images without pulling.
 pub const PREFIX: &str = "docker.io/library/";
@@ -94,7 +96,7 @@ fn images() -> Vec<PathBuf> {
 
 fn build_release_images(directory: &Path) -> Vec<PathBuf> {
     let mut archives = Vec::new();
-    for version in [VERSION, NEXT_VERSION] {
+    for version in [VERSION, NEXT_VERSION, PREVIOUS_VERSION] {
         let directory = directory.join(version);
         run(Command::new(root().join("deploy/images")).arg(&directory).env("VERSION", version));
         archives.extend(IMAGES.iter().map(|name| directory.join(format!("{name}.tar"))));
@@ -102,10 +104,10 @@ fn build_release_images(directory: &Path) -> Vec<PathBuf> {
     archives
 }
 
-/// Both versions are tags of one archive, so that each node imports the program once.
+/// All versions are tags of one archive, so that each node imports the program once.
 fn pack_image(name: &str, directory: &Path) -> PathBuf {
     let archive = directory.join(format!("{name}.tar"));
-    let image = format!("library/{name}:{VERSION},{NEXT_VERSION}");
+    let image = format!("library/{name}:{VERSION},{NEXT_VERSION},{PREVIOUS_VERSION}");
     run(Command::new(here().join("kube/program-image")).arg(program(name)).arg(image).arg(&archive));
     archive
 }

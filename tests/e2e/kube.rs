@@ -173,6 +173,14 @@ impl Kube {
         Outage::begin(&command("-I"), &command("-D"))
     }
 
+    /// Drops what a node forwards between two lists of pod addresses, in one direction, until the value is dropped. This
+    /// includes the packets that were sent to a Service.
+    pub fn without_route(&self, node: u32, from: &str, to: &str) -> Outage {
+        let command =
+            |action| format!("in {node} iptables --wait {action} FORWARD -s {from} -d {to} -j DROP");
+        Outage::begin(&command("-I"), &command("-D"))
+    }
+
     /// Lists the open connections of a pod on this node that end at a broker's own port, one per line.
     pub fn broker_connections(&self, node: u32, pod_ip: &str) -> String {
         let filter = format!("-p tcp --state ESTABLISHED --orig-src {pod_ip} --reply-port-src 10911");

@@ -74,13 +74,13 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     assert_eq!(marked, Some(serde_json::Value::Null), "the deletion has not begun");
     cluster.patch(r#"{"deletion": {"protection": false, "policy": "Retain"}}"#);
     kube.ctl(&format!("delete rktmq -n {namespace} life --wait=false"));
-    wait_until_deleted(&cluster);
+    wait_until_deleted(&cluster, "secret/life-ca");
     assert_eq!(claims(&cluster).len(), 2, "policy Retain keeps the volumes");
 
     let again = Manifest { more: "  deletion: { policy: Delete }\n", ..Manifest::named("brief") };
     let brief = Cluster::ready(kube, namespace, &again);
     kube.ctl(&format!("delete rktmq -n {namespace} brief --wait=false"));
-    wait_until_deleted(&brief);
+    wait_until_deleted(&brief, "");
     assert_eq!(claims(&brief).len(), 0, "policy Delete removes the volumes");
     format!(
         "name servers 1, 3, 2 without a broker restart; paused; stopped and started; protected, retained, deleted; {}",
@@ -111,8 +111,8 @@ impl Cluster<'_> {
     }
 }
 
-/// Waits until a cluster and all its child resources are deleted.
-fn wait_until_deleted(cluster: &Cluster<'_>) {
+/// Waits until a cluster and its child resources are deleted, except for what is `kept` with its volumes.
+fn wait_until_deleted(cluster: &Cluster<'_>, kept: &str) {
     let Cluster { kube, namespace, name, .. } = cluster;
     until(&format!("{name} is gone"), LONG, || {
         cluster.get().map_or(Ok(()), |left| Err(left["status"].to_string()))
@@ -120,7 +120,7 @@ fn wait_until_deleted(cluster: &Cluster<'_>) {
     let kinds = "statefulsets,pods,services,configmaps,secrets,serviceaccounts,pdb,networkpolicies";
     until(&format!("the children of {name} are gone"), LONG, || {
         let left = kube.ctl(&format!("get {kinds} -n {namespace} -l gantry.rs/cluster={name} -o name"));
-        if left.trim().is_empty() { Ok(()) } else { Err(left) }
+        if left.trim() == kept { Ok(()) } else { Err(left) }
     });
 }
 

@@ -12,6 +12,7 @@ mod archive;
 mod children;
 mod cluster;
 mod container;
+mod defaults;
 mod deleted_node;
 mod diagnostics;
 mod documents;
@@ -28,6 +29,7 @@ mod lifecycle;
 mod load;
 mod lost_node;
 mod migrate;
+mod modes;
 mod operators;
 mod ordered;
 mod orphans;
@@ -39,6 +41,7 @@ mod restore;
 mod rolling;
 mod rules;
 mod scaling;
+mod stored_defaults;
 mod takeover;
 mod tools;
 mod upgrade;
@@ -71,12 +74,13 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "documents", round: 1, run: documents::documents },
     Scenario { name: "refusals", round: 1, run: refusals::refusals },
     Scenario { name: "addresses", round: 1, run: addresses::addresses },
-    Scenario { name: "helm", round: 1, run: helm::wait },
+    Scenario { name: "helm", round: 1, run: helm::helm },
     Scenario { name: "ready", round: 1, run: examples::ready },
     Scenario { name: "gateway", round: 1, run: gateway::gateway },
     Scenario { name: "rules", round: 1, run: rules::rules },
     Scenario { name: "leftovers", round: 1, run: leftovers::leftovers },
     Scenario { name: "tools", round: 1, run: tools::tools },
+    Scenario { name: "stored-defaults", round: 1, run: stored_defaults::from_stored_object },
     Scenario { name: "rolling", round: 1, run: rolling::rolling },
     Scenario { name: "scaling", round: 1, run: scaling::groups },
     Scenario { name: "volumes", round: 1, run: volumes::volumes },
@@ -100,12 +104,22 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "ordered", round: 9, run: ordered::kills },
     Scenario { name: "ordered-upgrade", round: 10, run: ordered::upgrade },
     Scenario { name: "upgrade", round: 11, run: upgrade::upgrade },
-    Scenario { name: PAUSES, round: 12, run: lost_node::table },
+    Scenario { name: "upgrade-defaults", round: 12, run: stored_defaults::from_release },
+    Scenario { name: PAUSES, round: 13, run: lost_node::table },
 ];
 
 /// Too long for every run: `E2E` has to name them.
-const ON_REQUEST: &[&str] =
-    &["migrate", "takeover", "production", "deleted-node", "ordered", "ordered-upgrade", "upgrade", PAUSES];
+const ON_REQUEST: &[&str] = &[
+    "migrate",
+    "takeover",
+    "production",
+    "deleted-node",
+    "ordered",
+    "ordered-upgrade",
+    "upgrade",
+    "upgrade-defaults",
+    PAUSES,
+];
 
 /// The scenario that needs a fourth node. The others expect three.
 const PAUSES: &str = "pauses";
@@ -220,7 +234,7 @@ fn print_results(outcomes: &[Outcome]) {
             Ok(text) => ("ok", text.as_str()),
             Err(why) => ("FAILED", why.lines().next().unwrap_or_default()),
         };
-        println!("{status:6} {name:15} {:4.0} s  {text}", time.as_secs_f64());
+        println!("{status:6} {name:16} {:4.0} s  {text}", time.as_secs_f64());
     }
     let failed = outcomes.iter().filter(|outcome| outcome.summary.is_err()).count();
     println!("{} passed, {failed} failed", outcomes.len() - failed);

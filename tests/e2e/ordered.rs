@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, LONG};
 use crate::install::VERSION;
 use crate::kube::{Kube, script};
 use crate::lost_node::application::{create_pod, ledger_command, until_running};
-use crate::upgrade::{self, RELEASE, install_release};
+use crate::upgrade::{self, RELEASE, for_release, install_release};
 use crate::{diagnostics, kills, tools};
 
 const POD: &str = "application";
@@ -71,7 +71,8 @@ fn run(
     schedule: impl FnOnce(&mut Run<'_, Cluster<'_>>) -> Result<(), String>,
 ) -> String {
     spec["controllers"]["replicas"] = json!(3);
-    let mut cluster = Cluster::apply(kube, namespace, &manifest(&spec));
+    let text = if spec["version"] == RELEASE { for_release(&manifest(&spec)) } else { manifest(&spec) };
+    let mut cluster = Cluster::apply(kube, namespace, &text);
     create_pod(&cluster, POD, CLIENTS_NODE);
     cluster.until_settled(LONG);
     until_running(&cluster, POD);

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use testkit::light;
+
 use crate::access::authority;
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, during, until};
@@ -10,8 +12,7 @@ use crate::load::Options;
 pub fn orphans(kube: &Kube, namespace: &str) -> String {
     // Workload identity needs a service account of the user's own, which often has the cluster's name.
     kube.ctl(&format!("create serviceaccount kept -n {namespace}"));
-    let manifest =
-        Manifest { groups: 2, more: "  tls: {}\n  serviceAccountName: kept\n", ..Manifest::named("kept") };
+    let manifest = Manifest { groups: 2, more: "  serviceAccountName: kept\n", ..Manifest::named("kept") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
     let (pods, trusted) = (cluster.identities(""), authority(&cluster));
     let same_pods = || {
@@ -20,7 +21,7 @@ pub fn orphans(kube: &Kube, namespace: &str) -> String {
 
     kube.ctl(&format!("delete rktmq kept -n {namespace} --cascade=orphan --timeout=120s"));
     during("no pod restarts without the cluster", Duration::from_secs(10), same_pods);
-    kube.apply(namespace, &manifest.text());
+    kube.apply(namespace, &light::manifest(&manifest.text()));
     cluster.until_settled(LONG);
     during("no pod restarts for the adoption", Duration::from_secs(3), same_pods);
     let ledger = load.verify();
@@ -31,7 +32,7 @@ pub fn orphans(kube: &Kube, namespace: &str) -> String {
         until_left(&cluster, expected);
     };
     delete("secret/kept-ca");
-    kube.apply(namespace, &manifest.text());
+    kube.apply(namespace, &light::manifest(&manifest.text()));
     cluster.until_settled(LONG);
     assert_eq!(authority(&cluster), trusted, "the CA lasts as long as the volumes");
     delete("secret/kept-ca");

@@ -17,7 +17,7 @@ pub fn production(kube: &Kube, namespace: &str) -> String {
         example("production").replace("size: 100Gi\n", "size: 100Gi\n      storageClassName: movable\n");
     let manifest =
         manifest.replace("  controllers:\n", "  controllers:\n    storage: { storageClassName: movable }\n");
-    let cluster = Cluster::apply(kube, namespace, &manifest);
+    let cluster = Cluster::apply_unchanged(kube, namespace, &manifest);
     cluster.wait_ready(LONG);
     let login = Login { client_config: "orders-client", user: "admin", password: PASSWORD };
     let load = cluster.load(&Options { login: Some(login), ..Options::light() });

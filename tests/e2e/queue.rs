@@ -20,6 +20,7 @@ const MOSTLY_WAITING: &[&str] = &[
     "restore",
     "rolling",
     "scaling",
+    "stored-defaults",
     "volumes",
 ];
 

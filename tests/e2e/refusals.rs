@@ -8,6 +8,8 @@
 use std::fs;
 use std::path::Path;
 
+use testkit::light;
+
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::Kube;
 use crate::load::Options;
@@ -74,7 +76,9 @@ impl ExpectedRejection<'_> {
             }
         }
         let bad = documents.last().unwrap_or(&"");
-        let output = kube.ctl_with(&format!("apply -n {namespace} -f -"), bad);
+        // An edit must differ from the running cluster only in what its file changes.
+        let applied = if documents.len() == 2 { light::manifest(bad) } else { bad.to_string() };
+        let output = kube.ctl_with(&format!("apply -n {namespace} -f -"), &applied);
         let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
         let message = match (self.reason, output.status.success()) {
             (None, false) => stderr,

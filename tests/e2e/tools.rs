@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use testkit::light;
+
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, run, script};
 use crate::say;
@@ -15,7 +17,7 @@ pub fn tools(kube: &Kube, namespace: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let plan = |text: &str| {
         let file = dir.path().join("cluster.yaml");
-        fs::write(&file, text).expect("the test directory is writable");
+        fs::write(&file, light::manifest(text)).expect("the test directory is writable");
         gantry(namespace, &["plan", "--live", &file.display().to_string()])
     };
     let generation = || cluster.get().expect("the cluster can be read")["metadata"]["generation"].clone();

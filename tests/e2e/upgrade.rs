@@ -1,6 +1,7 @@
 //! Upgrades the operator and a cluster from the previous release and rolls them back, under load and as the manual
 //! describes. It replaces the installation that the other scenarios share.
 
+use manifest::{API_VERSION, FORMER_API_VERSION};
 use serde_json::{Value, json};
 use tests::command::previous_release;
 
@@ -27,9 +28,11 @@ pub fn upgrade(kube: &Kube, namespace: &str) -> String {
     install_release(kube);
     create_admin(kube, namespace, "admin");
     let more = format!("{MORE}  version: {RELEASE}\n");
+    let storage = "size: 1Gi, whenFull: DeleteOldest";
     let manifest =
-        Manifest { name_servers: 2, groups: 2, replicas: 3, more: &more, ..Manifest::named("old") };
-    let cluster = Cluster::ready(kube, namespace, &manifest);
+        Manifest { storage, name_servers: 2, groups: 2, replicas: 3, more: &more, ..Manifest::named("old") };
+    let cluster = Cluster::apply(kube, namespace, &for_release(&manifest.text()));
+    cluster.wait_ready(LONG);
     let login = Login { client_config: "old-client", user: "admin", password: PASSWORD };
     let load = cluster.load(&Options { login: Some(login), ..Options::light() });
     let trusted = authority(&cluster);
@@ -75,6 +78,7 @@ pub fn replace_operator(cluster: &Cluster<'_>, version: &str) {
     // An empty tag means the chart's own version.
     let image_tag = if version == RELEASE { tag(RELEASE) } else { String::new() };
     helm(&format!("{UPGRADE}{image_tag} -n {SYSTEM} --wait"));
+    refresh_api_versions(cluster.kube);
 
     let operators =
         format!("/api/v1/namespaces/{SYSTEM}/pods?labelSelector=app.kubernetes.io/name=gantry-operator");
@@ -104,6 +108,11 @@ fn run_version(pods: &[Value], version: &str) -> Result<(), String> {
     all_match.then_some(()).ok_or_else(|| images.join(", "))
 }
 
+/// Returns a manifest with the API version that the definitions of the previous release have.
+pub fn for_release(manifest: &str) -> String {
+    manifest.replace(&format!("apiVersion: {API_VERSION}\n"), &format!("apiVersion: {FORMER_API_VERSION}\n"))
+}
+
 fn tag(version: &str) -> String {
     version.replace('+', "_")
 }
@@ -123,6 +132,12 @@ pub fn install_release(kube: &Kube) {
     helm(&format!("uninstall gantry-operator -n {SYSTEM} --wait"));
     kube.ctl("delete validatingadmissionpolicy,validatingadmissionpolicybinding gantry-deletion-protection gantry-key-validation");
     install(&format!("{} --set image.tag={tag}", gantry.with_file_name("charts/gantry-operator").display()));
+    refresh_api_versions(kube);
+}
+
+/// Makes `kubectl` forget the API versions that it has cached.
+fn refresh_api_versions(kube: &Kube) {
+    kube.ctl("api-resources --api-group=gantry.rs");
 }
 
 fn install(chart: &str) {

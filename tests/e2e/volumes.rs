@@ -55,10 +55,7 @@ fn swapped(cluster: &Cluster<'_>) -> String {
 /// Empties a slave's volume. The member must stay unready until `onLostVolume` allows replacing it.
 fn lost(cluster: &Cluster<'_>) -> String {
     let pod = cluster.broker(0, 1);
-    let dir = volume_dir(cluster, 0, 1);
-    for entry in fs::read_dir(&dir).expect("the volume's directory").flatten() {
-        fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path())).expect("we are root");
-    }
+    erase(&volume_dir(cluster, 0, 1));
     cluster.kube.kill(&cluster.namespace, &pod);
     let message = cluster.until_condition("Degraded", "True", "VolumeLost", LONG);
     say!("volumes", "lost: {message}");
@@ -95,6 +92,13 @@ fn grown(cluster: &Cluster<'_>) -> String {
 
 fn volume_dir(cluster: &Cluster<'_>, group: u32, ordinal: u32) -> std::path::PathBuf {
     cluster.kube.volume_of(&cluster.namespace, &format!("data-{}", cluster.broker(group, ordinal)))
+}
+
+/// Empties the directory of a volume.
+pub fn erase(dir: &Path) {
+    for entry in fs::read_dir(dir).expect("the volume's directory").flatten() {
+        fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path())).expect("we are root");
+    }
 }
 
 /// Swaps the contents of two directories, which are mounted and cannot be renamed.

@@ -1,6 +1,7 @@
 //! Creates the cluster of a row, and finds its masters.
 
 use serde_json::{Value, json};
+use testkit::light::listeners;
 
 use super::rows::{Fault, Row};
 use crate::cluster::{Cluster, LONG};
@@ -99,10 +100,6 @@ fn spec(row: &Row) -> Value {
         });
     }
     spec
-}
-
-fn listeners(kind: &str) -> Value {
-    json!([{ "name": "internal", "type": kind, "port": 10911 }])
 }
 
 fn on_nodes(nodes: &[u32]) -> Value {
