@@ -2,6 +2,7 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
+//! | [`ordered_use`] | marks the topics whose clients depend on their order |
 //! | `changes`, [`replay`] | changes of the tables on a master, and on a replica that applies them from the log |
 //! | [`limits`], [`paused_queues`], [`stats`] | bounds of the tables, queues whose keys move, and recent traffic |
 //! | [`state`] | the [`state::Catalog`], which holds the tables |
@@ -11,6 +12,7 @@
 mod changes;
 pub mod limits;
 pub mod metadata;
+pub mod ordered_use;
 pub mod paused_queues;
 pub mod replay;
 pub mod state;

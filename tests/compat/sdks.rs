@@ -27,6 +27,19 @@ fn the_rust_example_receives_what_it_sends() {
     run_examples(&["rust"]);
 }
 
+#[test]
+fn a_push_consumer_with_default_settings_keeps_the_order_of_a_fifo_topic() {
+    let cluster = Cluster::from_manifest(include_str!("../../deploy/quickstart.yaml"));
+    let proxy = cluster.proxy();
+    for (topic, kind) in [("steps", "FIFO"), ("news", "NORMAL")] {
+        let create = ["topic", "create", topic, "--type", kind, "--queues", "1"];
+        output(Command::new(gantry()).args(create).args(["-n", &cluster.name_server(0)]));
+    }
+
+    let lines = output(script("compat/sdks/run").args(["python-fifo", &proxy, "steps", "news"]));
+    assert!(lines.contains("finished {'a': [0, 1, 2, 3, 4, 5], 'b': [0, 1, 2, 3, 4, 5]}"), "{lines}");
+}
+
 fn run_examples(languages: &[&str]) {
     let mut cluster = Cluster::from_manifest(include_str!("../../deploy/quickstart.yaml"));
     let proxy = cluster.proxy();

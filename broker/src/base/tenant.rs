@@ -13,7 +13,7 @@ use remoting::Caller;
 use crate::base::share::{Holder, Share};
 
 tokio::task_local! {
-    static CURRENT: Tenant;
+    static CURRENT: Option<Tenant>;
 }
 
 /// The user whose shares and quotas a request uses.
@@ -32,7 +32,7 @@ pub struct Tenant {
 impl Tenant {
     /// Returns the share that the current request uses when it adds to the topic or group `name`.
     pub fn share(name: &str) -> Option<Share> {
-        CURRENT.try_with(|tenant| tenant.share_in(name)).ok()
+        CURRENT.try_with(|tenant| Some(tenant.as_ref()?.share_in(name))).ok()?
     }
 
     /// Returns the share that this tenant uses in the topic or group `name`.
@@ -51,14 +51,19 @@ impl Tenant {
     /// Runs `serve` with `tenant` as the current one.
     pub fn scope<T>(tenant: Option<Tenant>, serve: impl FnOnce() -> T) -> T {
         match tenant {
-            Some(tenant) => CURRENT.sync_scope(tenant, serve),
+            Some(tenant) => CURRENT.sync_scope(Some(tenant), serve),
             None => serve(),
         }
     }
 
+    /// Runs `work` without a tenant, because the broker does it for itself.
+    pub fn without<T>(work: impl FnOnce() -> T) -> T {
+        CURRENT.sync_scope(None, work)
+    }
+
     /// Returns the tenant of the request that is being served.
     pub fn current() -> Option<Tenant> {
-        CURRENT.try_with(Tenant::clone).ok()
+        CURRENT.try_with(Clone::clone).ok()?
     }
 
     /// Checks that the tenant is still an enabled user, with `Sub` on a group and on topics.

@@ -4,8 +4,8 @@
 //! - [`retries`]: moves retries to the retry topic that the group's consumers read
 //! - [`scan`]: counts what retention has deleted unread; [`skipped`]: counts what an administrator makes a group skip
 //! - [`cascade`]: deletions and offset resets, with the state of POP and lite topics that depends on them
-//! - [`lag`]: how far a group is behind; [`backlog`]: finds stalled queues; [`unordered`]: finds groups that read a FIFO
-//!   topic out of order
+//! - [`lag`]: how far a group is behind; [`backlog`]: finds stalled queues; [`unordered`]: recognizes a concurrent
+//!   listener on a FIFO topic
 
 pub mod backlog;
 pub mod cascade;

@@ -36,7 +36,6 @@ use crate::cluster::role::joins::Joins;
 use crate::cluster::role::slave::SlaveContext;
 use crate::log::replica::Replica;
 use crate::log::writes::topic_cache::WritableQueues;
-use crate::messaging::consumption::unordered::UnorderedReaders;
 use crate::messaging::subsystems::Subsystems;
 use crate::server::accepted::{Accepted, Moved};
 use crate::server::client_calls::ClientCalls;
@@ -65,8 +64,6 @@ pub struct Broker {
     pub moved: Moved,
     /// Connection statistics across all client ports.
     pub connections: Arc<remoting::Stats>,
-    /// Groups that read a FIFO topic out of order.
-    pub unordered: UnorderedReaders,
     /// Cache of queues that have passed the send checks.
     pub writable_queues: WritableQueues,
     /// Queues that are paused while their keys move.
@@ -161,7 +158,6 @@ impl Broker {
             accepted: Accepted::default(),
             moved: Moved::default(),
             connections: Arc::default(),
-            unordered: UnorderedReaders::default(),
             writable_queues: WritableQueues::default(),
             paused_queues: PausedQueues::default(),
             client_calls: Arc::new(ClientCalls::new(config.max_relayed, catalog.budgets.memory.clone())),

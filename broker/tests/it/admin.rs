@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use broker::messaging::consumption::unordered::is_read_concurrently;
 use protocol::bodies::broker_stats::BrokerStatsData;
 use protocol::bodies::consume_queue::QueueEntries;
 use protocol::bodies::consumer_status::ConsumerStatus;
@@ -47,7 +48,7 @@ async fn query<T: JsonBody>(wire: &mut Wire, code: RequestCode, fields: &[(&str,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn remoting_group_on_a_fifo_topic_is_reported_once_unless_it_locks_queues() {
+async fn remoting_group_on_a_fifo_topic_is_reported_unless_it_locks_queues() {
     let (_dir, server, mut wire) = start(&[]).await;
     let broker = &server.broker;
     let mut topic = (*broker.topics.get("T").unwrap()).clone();
@@ -61,25 +62,13 @@ async fn remoting_group_on_a_fifo_topic_is_reported_once_unless_it_locks_queues(
         wire.call(RequestCode::HEART_BEAT, &[], beat.as_bytes()).await;
         broker.offsets.set(group, "T", 0, 0);
     }
-    let (readers, start) =
-        (broker::messaging::consumption::unordered::UnorderedReaders::default(), Instant::now());
+
+    let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
-    assert_eq!(readers.scan(&broker.consumption_context, at(0)), [""; 0]);
+    let topic = broker.topics.get("T").unwrap();
+    let is_reported = |group| is_read_concurrently(&broker.consumption_context, group, &topic, at(70));
     broker.locks.lock("orderly", "c", std::iter::once(broker.message_queue("T", 0)), at(20));
-    assert_eq!(
-        readers.scan(&broker.consumption_context, at(60)),
-        [client::topic_settings::unordered_warning("concurrent", "T")]
-    );
-    assert_eq!(readers.scan(&broker.consumption_context, at(70)), [""; 0]);
-    assert_eq!(
-        ["concurrent", "orderly"].map(|group| readers.contains(
-            &broker.consumption_context,
-            group,
-            "T",
-            at(70)
-        )),
-        [true, false]
-    );
+    assert_eq!(["concurrent", "orderly"].map(is_reported), [true, false]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -21,6 +21,7 @@ mod lite;
 mod live_file;
 mod lost_master;
 mod membership;
+mod ordered_use;
 mod ownership;
 mod pop;
 mod pulls;

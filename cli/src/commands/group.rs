@@ -12,7 +12,6 @@ use admin::groups::members::Members;
 use admin::groups::reset::{ResetRequest, ResetTarget};
 use admin::groups::{GroupDescription, Groups, Position};
 use clap::{Args, Subcommand};
-use client::topic_settings::unordered_warning;
 use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -232,6 +231,12 @@ fn print_losses(cause: &str, by_topic: &BTreeMap<String, LossCount>, now_ms: i64
         output::line(&format!("{cause} {messages} unread messages of {topic}, the last ones {age} ago"))?;
     }
     Ok(())
+}
+
+fn unordered_warning(group: &str, topic: &str) -> String {
+    format!(
+        "group {group} reads the FIFO topic {topic} with a concurrent listener; to keep its order, use an orderly one"
+    )
 }
 
 async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Result<()> {

@@ -204,10 +204,7 @@ fn settings_text(config: &TopicConfig) -> String {
 
 /// Formats the attributes other than the message type and the queue list's state, each after a comma.
 fn other_attributes(config: &TopicConfig) -> String {
-    let others = config
-        .attributes
-        .iter()
-        .filter(|(key, _)| *key != MESSAGE_TYPE && !queue_list::is_state_attribute(key));
+    let others = without_list_state(config).attributes.into_iter().filter(|(key, _)| key != MESSAGE_TYPE);
     others.map(|(key, value)| format!(", {key}={value}")).collect()
 }
 

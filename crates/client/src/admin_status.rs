@@ -63,7 +63,7 @@ pub struct AdminStatus {
     /// Whether its log has an MQTT journal, which makes its broker group the MQTT home group.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_mqtt_journal: bool,
-    /// Whether it has topics that are ordered, placed or consumed in order. If not, the operator skips its queries for them.
+    /// Whether it has topics that are ordered or placed. If not, the operator skips its queries for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_ordered_topics: Option<bool>,
     /// The names of the features that its store uses and some releases lack.

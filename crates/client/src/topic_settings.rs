@@ -29,10 +29,17 @@ pub fn list_state(config: &TopicConfig) -> Option<LayoutState> {
     LayoutState::read(&config.attributes).ok().flatten()
 }
 
-/// Returns a topic's settings without the state of its queue list, which differs between broker groups.
+/// Returns a topic's settings without the state of its queue list, which differs between broker groups. They still say
+/// that it is ordered, which only the masters that have seen its clients store.
 pub fn without_list_state(config: &TopicConfig) -> TopicConfig {
+    let needs_list = |config: &TopicConfig| declared::needs_list(&config.attributes, config.order);
+    let is_ordered = needs_list(config);
+
     let mut config = config.clone();
     config.attributes.retain(|key, _| !queue_list::is_state_attribute(key));
+    if is_ordered && !needs_list(&config) {
+        config.attributes.insert(declared::ORDERED.to_owned(), true.to_string());
+    }
     config
 }
 
@@ -93,14 +100,6 @@ pub const RESERVE_TIME: &str = "reserve.time";
 /// Returns a topic's own retention. As in RocketMQ, -1 and 0 mean the default.
 pub fn retention_hours(config: &TopicConfig) -> Option<i64> {
     config.attributes.get(RESERVE_TIME)?.parse().ok().filter(|hours| *hours > 0)
-}
-
-/// Returns the warning for a group that reads a FIFO topic without keeping its order.
-pub fn unordered_warning(group: &str, topic: &str) -> String {
-    format!(
-        "group {group} does not read the FIFO topic {topic} in order; for gRPC consumers run gantry group create \
-         {group} --orderly true, for remoting consumers use an orderly listener"
-    )
 }
 
 #[cfg(test)]

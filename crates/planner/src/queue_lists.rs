@@ -7,7 +7,7 @@
 //! | `target.rs` | the list that a topic should have |
 //! | `moves.rs` | the next step towards that list |
 //! | `wait.rs` | what a move can wait for |
-//! | `holds.rs` | what keeps a broker group from joining or leaving |
+//! | `holds.rs` | what keeps a broker group from joining, leaving or restarting |
 //! | `affected.rs` | the topics that a change of broker groups affects, for the status, events and plans |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +39,8 @@ pub struct Input<'a> {
     pub discovery_time: Duration,
     /// How long a reader must be offline until a move no longer waits for it.
     pub ignore_idle_after: Option<Duration>,
+    /// Whether the orderly consumers that masters of version 0.3 report give a topic a list.
+    pub heeds_orderly_consumers: bool,
     /// Unix seconds.
     pub now: i64,
 }

@@ -48,6 +48,8 @@ pub mod names {
     /// from.
     pub const TIMER_MARK: &str = "TIMER_MARK";
     pub const SHARDING_KEY: &str = "__SHARDINGKEY";
+    /// The key by which the Go remoting client chooses a queue.
+    pub const GO_SHARDING_KEY: &str = "SHARDING_KEY";
     pub const LITE_TOPIC: &str = "__LITE_TOPIC";
     pub const MULTI_DISPATCH: &str = "INNER_MULTI_DISPATCH";
     pub const MULTI_QUEUE_OFFSET: &str = "INNER_MULTI_QUEUE_OFFSET";
@@ -115,6 +117,8 @@ pub struct Reserved<'p> {
     pub priority: bool,
     /// `TIMER_DEL_UNIQKEY` is present.
     pub cancels_timer: bool,
+    /// `__SHARDINGKEY` or `SHARDING_KEY` is present.
+    pub has_sharding_key: bool,
 }
 
 /// Finds the reserved properties in one pass.
@@ -155,6 +159,7 @@ impl<'p> Reserved<'p> {
             names::POP_HANDLE => self.pop_handle = true,
             names::PRIORITY => self.priority = true,
             names::TIMER_DEL_UNIQKEY => self.cancels_timer = true,
+            names::SHARDING_KEY | names::GO_SHARDING_KEY => self.has_sharding_key = true,
             _ => {}
         }
     }

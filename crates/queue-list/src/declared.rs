@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use crate::Attributes;
 use crate::state::CURRENT;
 
-/// `true` or `false`: whether the topic has a fixed queue list. Without it, the topic's type decides.
+/// `true` or `false`: whether the topic has a fixed queue list. Without it, the topic's type decides, until a
+/// master sees clients use the topic in order and stores `true`.
 pub const ORDERED: &str = "queue.ordered";
 /// The numbers of the only broker groups that may have write queues, such as `0;2`.
 pub const PLACEMENT: &str = "queue.placement";

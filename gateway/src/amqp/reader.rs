@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use frontend::budget::Budget;
+use frontend::cluster::metadata::Topic;
 use frontend::cluster::server::{Request, needed_bytes, numeric_field};
 use frontend::cluster::{CALL_TIMEOUT, HEDGE_DELAY};
 use frontend::error::{Code, ResponseError, Result};
@@ -132,8 +133,11 @@ impl Reader {
             join_all(Vec::from_iter(missing.into_iter().map(|(number, at)| self.reload(number, at)))).await;
             return Ok(true);
         }
+        let mut is_fifo = false;
         if self.position.is_none() {
-            self.refresh_max_retries().await?;
+            let topic = self.gateway.cluster.topic(&self.feed.subscription.topic).await?;
+            self.refresh_max_retries(&topic).await?;
+            is_fifo = topic.is_fifo();
         }
 
         match self.large_batch.take_if(|_| self.gateway.is_half_full()) {
@@ -167,9 +171,9 @@ impl Reader {
         }
 
         let has_more = match response.code {
-            ResponseCode::SUCCESS => {
-                self.add_to_feed(&response, wanted.epoch, holder).map(|()| !response.body.is_empty())?
-            }
+            ResponseCode::SUCCESS => self
+                .add_to_feed(&response, wanted.epoch, holder, is_fifo)
+                .map(|()| !response.body.is_empty())?,
             ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
             ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
             _ => return Err(ResponseError::from_response(&response)),
@@ -208,14 +212,13 @@ impl Reader {
         self.feed.on_reloaded(number, body.map(|body| (body.to_vec(), self.bytes.force_acquire(body.len()))));
     }
 
-    async fn refresh_max_retries(&self) -> Result<()> {
-        let (Subscription { topic, group, .. }, cluster) = (&self.feed.subscription, &self.gateway.cluster);
-        let config = cluster.group(group, Some(&*cluster.topic(topic).await?)).await?;
+    async fn refresh_max_retries(&self, topic: &Topic) -> Result<()> {
+        let config = self.gateway.cluster.group(&self.feed.subscription.group, Some(topic)).await?;
         self.feed.max_retries.store(config.retry_max_times.max(0) as u32 + GRACE_RETRIES, Relaxed);
         Ok(())
     }
 
-    fn add_to_feed(&self, response: &Response, epoch: u64, holder: &Holder) -> Result<()> {
+    fn add_to_feed(&self, response: &Response, epoch: u64, holder: &Holder, is_fifo: bool) -> Result<()> {
         let Subscription { topic, group, selector, tag, .. } = &self.feed.subscription;
         let broker = Arc::<str>::from(&*self.broker);
         let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
@@ -245,12 +248,12 @@ impl Reader {
             let has_tag =
                 tag.as_deref().is_none_or(|tag| properties::get(record.properties, names::TAGS) == Some(tag));
             if has_tag && (selector.text().is_empty() || Stored::new(record).is_selected(selector)) {
-                messages.push(Message::new(
-                    &record,
-                    bytes.to_vec(),
-                    self.bytes.force_acquire(bytes.len()),
-                    guard,
-                ));
+                let mut message =
+                    Message::new(&record, bytes.to_vec(), self.bytes.force_acquire(bytes.len()), guard);
+                if is_fifo {
+                    message.keep_queue_order(&self.broker, record.queue_id);
+                }
+                messages.push(message);
             } else if let Some(guard) = guard {
                 guard.settle(Outcome::Accepted);
             }

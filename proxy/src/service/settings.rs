@@ -50,6 +50,8 @@ pub async fn negotiate(call: &Call, settings: &mut Settings) -> Result<Profile> 
             IllegalConsumerGroup,
             "group {name}: lite consumers, and only they, need a group with lite.bind.topic"
         );
+        // A FIFO topic does not need this mode, because masters keep its order for concurrent consumers too. The mode would
+        // apply to the consumer's other topics as well, and an SDK reads it only at its start.
         profile.is_orderly = group.consume_message_orderly;
         subscription.fifo = Some(group.consume_message_orderly);
         subscription.receive_batch_size = Some(MAX_MESSAGES);

@@ -1,8 +1,6 @@
 //! Tests the CLI together with consumer groups of each kind, on two masters and a proxy: dead letters that are resent to
 //! one group, message types and orderly groups.
 
-use std::collections::BTreeSet;
-
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, Decoded};
 use protocol::properties;
@@ -176,7 +174,7 @@ fn check_stored_retry_topics(fixture: &Fixture) {
 }
 
 #[test]
-fn fifo_is_set_up_with_the_commands_that_errors_and_warnings_name() {
+fn fifo_is_set_up_with_the_commands_that_errors_name() {
     let fixture = Fixture::start();
     let cli = &fixture.cli;
     cli.run_ok("topic create plain --queues 1");
@@ -196,18 +194,14 @@ fn fifo_is_set_up_with_the_commands_that_errors_and_warnings_name() {
     assert!(status.code == 40014 && status.message.ends_with("use another topic"), "{status:?}");
 
     cli.run_ok("topic create T --queues 1 --type FIFO");
-    assert_eq!(fixture.send_fifo("T", "1").code(), Code::Ok);
-    fixture.take("G", "T", 1);
-    let warnings = || {
-        let rows = cli.json("group describe G");
-        BTreeSet::from_iter(rows.iter().filter_map(|row| row["warning"].as_str().map(str::to_owned)))
-    };
-    let warning = until("a warning", || warnings().pop_first());
-    assert!(warning.contains("gantry group create G --orderly true"), "{warning}");
-    assert!(cli.run_ok("group describe G").ends_with(&format!("warning: {warning}\n")));
-    until("the warning to be logged", || cli.0.log(&cli.0.broker_member(0)).contains(&warning));
-    assert_eq!(cli.json("group create G --orderly true")[0]["settings"]["orderly"], true);
-    assert_eq!(warnings(), BTreeSet::new());
+    for body in ["1", "2"] {
+        assert_eq!(fixture.send_fifo("T", body).code(), Code::Ok);
+    }
+    for body in ["1", "2"] {
+        let message = &fixture.take("G", "T", 1)[0];
+        assert_eq!((&message.body[..], fixture.receive("G", "T")), (body.as_bytes(), vec![]));
+        fixture.ack("G", message);
+    }
 }
 
 #[test]

@@ -114,6 +114,29 @@ fn keys_stay_in_a_scale_out_and_are_spread_only_when_their_queues_are_consumed()
 }
 
 #[test]
+fn an_ordinary_topic_keeps_its_keys_in_a_scale_out_after_its_orderly_consumer_has_left() {
+    let mut cli = ClusterCli(Cluster::from_manifest(&cluster(2)));
+    cli.wait_until_healthy();
+    cli.run_ok("topic create orders --queues 4");
+    let queue = serde_json::json!({ "topic": TOPIC, "brokerName": "mq-broker-1", "queueId": 0 });
+    let lock = serde_json::json!({ "consumerGroup": "billing", "clientId": "app", "mqSet": [queue] });
+    for code in [RequestCode::LOCK_BATCH_MQ, RequestCode::UNLOCK_BATCH_MQ] {
+        succeed(&mut master(&cli.0, 1), code, &[], lock.to_string().as_bytes());
+    }
+    cli.run_ok("topic create orders --queues 4");
+
+    // The topic's resource does not mention the order.
+    cli.0.edit(&with_topic(3, "permission: ReadWrite"));
+    until("the new broker group to accept messages", || {
+        route(&cli.0).queue_datas.iter().any(|at| at.broker_name == "mq-broker-2" && at.perm == 6)
+    });
+    assert_eq!(list(&cli.0), "g0:4;g1:4");
+
+    let described = cli.run_ok("topic describe orders");
+    assert_eq!(described.matches("settings on").count(), 1, "{described}");
+}
+
+#[test]
 fn a_placed_topic_gets_no_write_queues_elsewhere_and_holds_back_a_scale_in() {
     let placed = |groups, on| with_topic(groups, &format!("placement: {{ type: Groups, groups: [{on}] }}"));
     let mut cluster = Cluster::from_manifest(&placed(2, 1));

@@ -284,21 +284,6 @@ impl Clients {
         inner.consumers.get(group).is_some_and(|c| c.is_pushed() && c.subscriptions.contains_key(topic))
     }
 
-    /// Returns each such group with each of these topics that it subscribes to.
-    pub fn push_subscriptions(&self, topics: &BTreeSet<String>) -> Vec<(String, String)> {
-        let inner = self.inner.lock();
-        let mut pairs = Vec::new();
-        for (group, c) in inner.consumers.iter().filter(|(_, c)| c.is_pushed()) {
-            let pair = |topic: &String| (group.clone(), topic.clone());
-            if topics.len() < c.subscriptions.len() {
-                pairs.extend(topics.iter().filter(|topic| c.subscriptions.contains_key(*topic)).map(pair));
-            } else {
-                pairs.extend(c.subscriptions.keys().filter(|topic| topics.contains(*topic)).map(pair));
-            }
-        }
-        pairs
-    }
-
     /// Returns where the consumers of a connected group ask to start, unless they broadcast.
     pub fn start_position(&self, group: &str) -> Option<ConsumeFromWhere> {
         let inner = self.inner.lock();

@@ -147,11 +147,6 @@ impl Groups {
         }
     }
 
-    /// Returns whether any group is set to consume in order.
-    pub fn has_orderly(&self) -> bool {
-        self.table.read().values().any(|group| group.consume_message_orderly)
-    }
-
     /// Returns the number of groups.
     pub fn len(&self) -> usize {
         self.table.read().len()

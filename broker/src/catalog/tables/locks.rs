@@ -1,7 +1,7 @@
 //! Queue locks for ordered consumption: one client per group holds a queue until 60 s after its last renewal. See
 //! "Locks" in docs/internals/protocol.md.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use access::Authorizer;
@@ -17,9 +17,15 @@ pub const EXPIRY: Duration = Duration::from_secs(60);
 const LOCK_BYTES: usize = 384;
 
 /// All queue locks.
-#[derive(Default)]
 pub struct QueueLocks {
     groups: Mutex<HashMap<String, HashMap<MessageQueue, Holder>>>,
+    started_at: Instant,
+}
+
+impl Default for QueueLocks {
+    fn default() -> QueueLocks {
+        QueueLocks { groups: Mutex::default(), started_at: Instant::now() }
+    }
 }
 
 struct Holder {
@@ -103,16 +109,9 @@ impl QueueLocks {
         groups.get(group).is_some_and(|held| held.values().any(|h| now.duration_since(h.since) <= EXPIRY))
     }
 
-    /// Returns whether no lock is stored.
-    pub fn is_empty(&self) -> bool {
-        self.groups.lock().is_empty()
-    }
-
-    /// Returns the topics that have a locked queue.
-    pub fn topics(&self, now: Instant) -> BTreeSet<String> {
-        let groups = self.groups.lock();
-        let held = groups.values().flatten().filter(|(_, holder)| now.duration_since(holder.since) <= EXPIRY);
-        held.map(|(queue, _)| queue.topic.clone()).collect()
+    /// Returns whether every consumer that had a lock before the broker started has had time to renew it.
+    pub fn are_all_known(&self, now: Instant) -> bool {
+        now.duration_since(self.started_at) >= EXPIRY
     }
 
     /// Removes expired locks.

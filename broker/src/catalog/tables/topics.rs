@@ -322,11 +322,6 @@ impl Topics {
         self.table.read().values().any(|topic| test(topic))
     }
 
-    /// Returns the names of the topics that pass a test.
-    pub fn names_where(&self, test: impl Fn(&TopicConfig) -> bool) -> BTreeSet<String> {
-        self.table.read().iter().filter(|(_, topic)| test(topic)).map(|(name, _)| name.clone()).collect()
-    }
-
     /// Starts a new generation, as if the topic had changed.
     pub fn touch(&self, topic: &str, now_ms: i64) {
         self.changed([topic.to_owned()], now_ms);

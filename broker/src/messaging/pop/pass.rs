@@ -5,6 +5,7 @@ use std::sync::Arc;
 use store::Queue;
 use tokio::sync::Semaphore;
 
+use crate::messaging::pop::order::Order;
 use crate::messaging::pop::response::PopResponse;
 use crate::messaging::pop_state::subscription::Start;
 use crate::messaging::reads::selector::Selector;
@@ -19,7 +20,7 @@ pub struct PopRequest {
     /// The type and the text of the selector's expression.
     pub(super) expression_type: &'static str,
     pub(super) expression: String,
-    pub(super) orderly: bool,
+    pub(super) order: Order,
     /// False for a peek or a notification, which change no state.
     pub(super) is_pop: bool,
     pub(super) max_messages: usize,

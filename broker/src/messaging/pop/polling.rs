@@ -62,7 +62,7 @@ fn long_poll(
     let expression = expression.unwrap_or("").to_owned();
     let params = WaitParams {
         queue_id: request.queue_id,
-        orderly: request.orderly,
+        orderly: request.order.is_orderly(),
         is_pop: request.is_pop,
         holder: request.holder(),
         expression,

@@ -13,16 +13,18 @@ use remoting::transfers::Allowance;
 use tokio::sync::Semaphore;
 
 use super::choose::decide_order;
+use super::order::Order;
 use super::response::PopResponse;
 use super::visit::{Visit, Visitor};
 use super::{PopContext, priority};
 use crate::base::clock::blocking;
 use crate::base::error::{Medium, ResponseError};
+use crate::catalog::ordered_use;
 use crate::catalog::state::Catalog;
 use crate::catalog::tables::readers::FilterText;
 use crate::messaging::pop::pass::{ColdStop, Pass, PopRequest};
 use crate::messaging::pop_state::PopState;
-use crate::messaging::pop_state::queue_state::PopParams;
+use crate::messaging::pop_state::queue_state::{PopParams, parse_holder};
 use crate::messaging::pop_state::subscription::{Start, Subscription};
 use crate::messaging::reads::checks::{find_consumer_group, find_topic, illegal_queue};
 use crate::messaging::reads::selector;
@@ -71,6 +73,9 @@ impl PopRequest {
             return Err(ResponseError::invalid(remark));
         }
 
+        let is_fifo = context.topics.get(&r.topic).is_some_and(|topic| topic.is_fifo());
+        let has_holder = r.attempt_id.as_deref().and_then(parse_holder).is_some();
+
         Ok(PopRequest {
             topic: r.topic.to_string(),
             group: r.consumer_group.to_string(),
@@ -82,7 +87,7 @@ impl PopRequest {
             )?,
             expression_type: selector::type_name(r.exp_type.as_deref()),
             expression: r.exp.as_deref().unwrap_or("").to_owned(),
-            orderly: r.order,
+            order: Order::decide(r.order, is_fifo, has_holder),
             is_pop: true,
             max_messages: r.max_msg_nums.max(1) as usize,
             max_body_bytes: max_body_bytes(r.max_body_bytes),
@@ -121,7 +126,7 @@ impl PopRequest {
     /// Returns [`PopParams::holder`].
     pub(super) fn holder(&self) -> Option<u32> {
         let attempt_id = self.attempt_id.as_deref();
-        PopParams { now_ms: 0, invisible_ms: 0, orderly: self.orderly, attempt_id }.holder()
+        PopParams { now_ms: 0, invisible_ms: 0, orderly: self.order.is_orderly(), attempt_id }.holder()
     }
 
     /// Visits the queues once, without waiting for records. Repeats all checks, because the configuration may have changed
@@ -142,9 +147,13 @@ impl PopRequest {
         let pop_state = context.pop.state(context)?;
         let topic = self.check_topic(context)?;
         let group = find_consumer_group(context, &self.group, &self.topic)?;
+        if self.is_pop && self.order == Order::Requested {
+            ordered_use::mark(context, &topic);
+        }
 
         let attempt_id = self.attempt_id.as_deref();
-        let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly: self.orderly, attempt_id };
+        let orderly = self.order.is_orderly();
+        let params = PopParams { now_ms, invisible_ms: self.invisible_ms, orderly, attempt_id };
         let own = self.subscription(context, &pop_state, &topic)?;
         let filter = FilterText { kind: self.expression_type, expression: &self.expression };
         if self.is_pop && own.lock().filter.renew(filter, now_ms) {
@@ -236,7 +245,7 @@ impl PopRequest {
             }
         }
 
-        if self.orderly {
+        if params.orderly {
             // Orderly pops create no retries, but the retry queues also hold resent dead letters.
             let mut queue_refs: Vec<QueueRef> = decide_order(queues, retries, turn, 0);
             queue_refs.sort_by_cached_key(|(subscription, id)| {

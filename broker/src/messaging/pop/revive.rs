@@ -1,6 +1,6 @@
 //! Revives messages whose invisible time has expired. A message is copied to the group's retry or dead-letter topic and
-//! only then counts as done. One from an orderly pop, or one that cannot be copied, is redelivered from its original
-//! queue.
+//! only then counts as done. One from an orderly pop or a FIFO topic, or one that cannot be copied, is redelivered from
+//! its original queue.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -185,6 +185,7 @@ impl Reviver<'_> {
         if due.queue.is_removed()
             || self.context.store.check_room(Purpose::Retry).is_err()
             || due.messages.iter().all(|(_, inflight)| inflight.orderly)
+            || self.context.topics.get(&due.queue.topic).is_some_and(|topic| topic.is_fifo())
         {
             return None;
         }

@@ -12,6 +12,7 @@ use remoting::transfers::Allowance;
 use store::Queue;
 use tokio::sync::Semaphore;
 
+use super::order::Order;
 use super::pass::{Pass, PopRequest};
 use super::{PopContext, is_serving};
 use crate::base::error::{Medium, ResponseError};
@@ -283,17 +284,21 @@ impl<'a> Visitor<'a> {
         records: &Records,
         mut found: Vec<RawRecord<'_>>,
     ) -> Option<Vec<u8>> {
-        let PopRequest { topic, group, is_pop, .. } = self.request;
+        let PopRequest { topic, group, is_pop, order, .. } = self.request;
         if *slot.queue.topic != **topic {
             found.retain(|(record, _)| retry_owner::popped_topic(record, group).is_some());
         } else if retry_owner::is_ambiguous(topic) {
             found.retain(|(record, _)| retry_owner::is_visible_to(record, group));
         }
 
+        let length = order.batch_length(&found);
+        let next = found.get(length).map_or(records.next, |(withheld, _)| withheld.queue_offset as u64);
+        found.truncate(length);
+
         let attempts = if *is_pop {
             slot.disk_attempt_id = None;
             self.pop_state.on_delivered(group, found.len());
-            mark_in_flight(slot, &self.params, &found, records.next)
+            mark_in_flight(slot, &self.params, *order, &found, next)
         } else {
             vec![0; found.len()]
         };
@@ -305,12 +310,18 @@ impl<'a> Visitor<'a> {
 }
 
 /// Marks the found messages as in flight, and returns the number of earlier attempts for each.
-fn mark_in_flight(slot: &mut Slot, params: &PopParams<'_>, found: &[RawRecord<'_>], next: u64) -> Vec<i32> {
+fn mark_in_flight(
+    slot: &mut Slot,
+    params: &PopParams<'_>,
+    order: Order,
+    found: &[RawRecord<'_>],
+    next: u64,
+) -> Vec<i32> {
     let offsets: Vec<u64> = found.iter().map(|(record, _)| record.queue_offset as u64).collect();
     let attempts = slot.queue_state.mark_in_flight(params, &offsets, next);
     if let Some(holder) = params.holder() {
         for (record, _) in found {
-            if properties::get(record.properties, names::SHARDING_KEY).is_some() {
+            if order == Order::ByHolder || properties::get(record.properties, names::SHARDING_KEY).is_some() {
                 slot.queue_state.mark_grouped(holder, record.queue_offset as u64);
             }
         }

@@ -107,8 +107,13 @@ impl PopParams<'_> {
     /// Returns the holder of a pop that is orderly only for messages with a message group. While such a message is
     /// invisible, other holders get nothing from its queue. Its own holder continues to get messages.
     pub fn holder(&self) -> Option<u32> {
-        self.attempt_id.filter(|_| !self.orderly)?.strip_prefix(HOLDER_PREFIX)?.parse().ok()
+        parse_holder(self.attempt_id.filter(|_| !self.orderly)?)
     }
+}
+
+/// Returns the holder that an attempt id names.
+pub fn parse_holder(attempt_id: &str) -> Option<u32> {
+    attempt_id.strip_prefix(HOLDER_PREFIX)?.parse().ok()
 }
 
 impl InFlight {

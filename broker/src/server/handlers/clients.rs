@@ -13,6 +13,7 @@ use protocol::requests::{ConsumerGroup, HeartbeatReply, UnregisterClient};
 use remoting::Peer;
 
 use crate::base::error::ResponseError;
+use crate::catalog::ordered_use;
 use crate::catalog::tables::clients::check_id;
 use crate::catalog::tables::groups;
 use crate::catalog::tables::requesters::Proof;
@@ -57,6 +58,7 @@ pub fn heartbeat(
     let mut has_started = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
         is_new |= create_group(broker, consumer)?;
+        ordered_use::on_heartbeat(broker, consumer);
         has_started |=
             broker.groups.get(&consumer.group_name).is_some() && start_time::on_heartbeat(broker, consumer);
     }

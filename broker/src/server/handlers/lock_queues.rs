@@ -8,6 +8,7 @@ use protocol::bodies::message_queue::MessageQueue;
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::catalog::metadata::Change;
+use crate::catalog::ordered_use;
 use crate::catalog::tables::clients::check_id;
 use crate::log::writes::acks::AckCondition;
 use crate::server::broker::Broker;
@@ -51,6 +52,9 @@ pub fn lock(
     if let Some(error) = failure.filter(|_| r.mq_set.is_empty()) {
         return Err(error);
     }
+
+    let topics = r.mq_set.iter().filter_map(|queue| broker.topics.get(&queue.topic));
+    topics.for_each(|topic| ordered_use::mark(broker, &topic));
 
     let condition = replicate(broker, &r, Change::Lock);
     Ok((LockedQueues { lock_ok_mq_set: r.mq_set }, condition))

@@ -23,6 +23,7 @@ use crate::base::caller::Caller;
 use crate::base::clock::now_ms;
 use crate::base::error::{ResponseError, append_error, lacking};
 use crate::base::tenant::Tenant;
+use crate::catalog::ordered_use::LastKeyedTopic;
 use crate::catalog::paused_queues;
 use crate::catalog::tables::topics::MAX_QUEUES;
 use crate::log::writes::checks::{check_role, check_unflushed};
@@ -55,13 +56,23 @@ pub struct PendingSend {
     pub wait_for_ack: bool,
     /// Whether the message names a client that expects a reply.
     expects_reply: bool,
+    /// Whether a producer has chosen the queue by a key that a message carries.
+    has_sharding_key: bool,
 }
 
 impl PendingSend {
     /// Describes a send whose one record was appended on its own.
     pub(super) fn single(caller: Caller, queue_id: u32, uniq_key: &str) -> PendingSend {
         let uniq_key = UniqKey::new(uniq_key);
-        PendingSend { caller, records: 0..1, queue_id, uniq_key, wait_for_ack: true, expects_reply: false }
+        PendingSend {
+            caller,
+            records: 0..1,
+            queue_id,
+            uniq_key,
+            wait_for_ack: true,
+            expects_reply: false,
+            has_sharding_key: false,
+        }
     }
 }
 
@@ -98,6 +109,7 @@ impl UniqKey {
 #[derive(Default)]
 pub struct LastTopic {
     recent: Recent,
+    keyed: LastKeyedTopic,
     admits_lite: bool,
 }
 
@@ -178,6 +190,7 @@ pub fn prepare(
         uniq_key: UniqKey::Other("".into()),
         wait_for_ack: true,
         expects_reply: false,
+        has_sharding_key: false,
     };
 
     if request.batch {
@@ -189,6 +202,9 @@ pub fn prepare(
 
     if pending.expects_reply {
         auth::record_requester(broker, peer, frame, &request);
+    }
+    if pending.has_sharding_key {
+        last.keyed.on_send(broker, &request.topic);
     }
     pending.records.end = batch.len();
     Ok(pending)
@@ -363,6 +379,7 @@ fn push_one(
 
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
+    pending.has_sharding_key = reserved.has_sharding_key;
     pending.wait_for_ack = !reserved.no_wait;
 
     if reserved.priority {
@@ -586,6 +603,7 @@ fn push_batch(
         let reserved = properties::reserved(item.properties);
         if pending.records.start == batch.len() {
             pending.uniq_key = UniqKey::new(outer.uniq_key.or(reserved.uniq_key).unwrap_or(""));
+            pending.has_sharding_key = outer.has_sharding_key || reserved.has_sharding_key;
         }
         push(queue.clone(), &single, &reserved, reserved.uniq_key, batch);
         rest = remaining;

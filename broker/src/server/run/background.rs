@@ -181,9 +181,5 @@ async fn watch_clients(broker: Arc<Broker>) {
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
         broker.expressions.remove_unused();
-        for warning in clock::blocking(|| broker.unordered.scan(&broker.consumption_context, Instant::now()))
-        {
-            tracing::warn!("{warning}");
-        }
     }
 }

@@ -42,7 +42,7 @@ pub struct Create {
     /// Whether the consumer group may consume in broadcasting mode
     #[arg(long, value_name = "BOOL")]
     broadcast: Option<bool>,
-    /// Whether gRPC consumers receive the messages of a FIFO topic in order; a new consumer group is not orderly
+    /// Whether gRPC consumers read every topic in order, not only FIFO topics; a new consumer group is not orderly
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     orderly: Option<bool>,
     /// Sets a consumer group attribute, such as lite.bind.topic; can be repeated

@@ -338,6 +338,7 @@ fn copy_creates_what_is_missing_and_holds_ordered_topics_back() {
                 unordered().with(|w| w.group(Old).topics.get_mut("T").unwrap().order = true),
                 "new:1 create consumer group g",
             ),
+            (unordered().listed(Old, "old:1"), "new:1 create consumer group g"),
             (late(), "new:1 U=4"),
             (
                 late().topic(New, "U", 4).with(|w| w.group(New).never_written.insert("U".into())),

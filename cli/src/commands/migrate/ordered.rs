@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::topic_settings::list_state;
 use protocol::names::{REPLY_SUFFIX, RETRY_PREFIX};
 use queue_list::declared::needs_list;
 
@@ -92,12 +93,20 @@ impl<'a> Survey<'a> {
         let copies = || snapshot.all().filter_map(|group| group.topics.get(topic));
 
         // `--unordered` cannot override these: a read-only Java broker rejects sends to a topic with `order=true`, and
-        // producers ignore permissions when there is an order configuration.
+        // producers ignore permissions when there is an order configuration. A queue list has no queues of the other cluster.
         if order_configuration(snapshot, topic).is_some() {
             return Some(Reason::certain("the name servers have an order configuration for it"));
         }
         if copies().any(|copy| copy.order) {
             return Some(Reason::certain("it has order=true"));
+        }
+        if snapshot
+            .old
+            .iter()
+            .filter_map(|group| group.topics.get(topic))
+            .any(|copy| list_state(copy).is_some())
+        {
+            return Some(Reason::certain("it has a fixed queue list"));
         }
 
         if options.ordered.contains(topic) {

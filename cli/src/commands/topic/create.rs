@@ -51,7 +51,7 @@ pub struct Arguments {
     #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = MESSAGE_TYPES)]
     message_type: Option<String>,
     /// Gives the topic a fixed queue list, so that scaling and outages do not reorder the messages of a key. The operator
-    /// and gantry up give one to FIFO and LITE topics unless this is false
+    /// and gantry up give one to FIFO and LITE topics, and to those that clients use in order, unless this is false
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     ordered: Option<bool>,
     /// Whether clients may consume and send; a new topic has ReadWrite. Also takes 6, 4 and 2, as mqadmin does

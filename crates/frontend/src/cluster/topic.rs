@@ -93,6 +93,10 @@ impl Topic {
         }
     }
 
+    pub fn is_fifo(&self) -> bool {
+        self.config.is_fifo()
+    }
+
     /// Returns the queue of a message group or lite topic: the one that Java's proxy chooses.
     pub fn queue_of(&self, key: &str) -> Option<(&str, i32)> {
         self.writable

@@ -64,7 +64,7 @@ pub struct TopicSpec {
     /// The attribute `message.type`. Immutable.
     pub message_type: MessageType,
     /// Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default:
-    /// unchanged, and `true` for a new topic of type `FIFO` or `Lite`.
+    /// it gets one if its type is `FIFO` or `Lite`, or when clients use it in order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ordered: Option<bool>,
     /// Queues that consumers read, on each broker group. Surplus queues are drained before they are removed.
@@ -156,7 +156,7 @@ pub struct GroupSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 255), regex(pattern = NAME_PATTERN))]
     pub group_name: Option<String>,
-    /// Whether gRPC consumers receive messages in order.
+    /// Whether gRPC consumers read every topic in order, not only `FIFO` topics.
     pub consume_mode: ConsumeMode,
     /// Whether consumers may use broadcasting.
     pub broadcast: bool,

@@ -25,6 +25,7 @@ pub(super) fn topic(config: &TopicConfig) -> Topic {
         message_type: config.attributes.get(MESSAGE_TYPE).filter(|kind| *kind != "UNSPECIFIED").cloned(),
         retention_hours: retention_hours(config),
         ordered: declared::needs_list(&config.attributes, config.order),
+        declines_list: declared::ordered(&config.attributes) == Some(false),
         listed_queues: LayoutState::read(&config.attributes)
             .unwrap_or_default()
             .map(|state| state.needed_queues().cast_signed()),
@@ -67,8 +68,11 @@ fn queue_attributes(wanted: &Topic, existing: &TopicConfig) -> Vec<(String, Stri
     typed.attributes.extend(wanted.message_type.clone().map(|kind| (MESSAGE_TYPE.to_owned(), kind)));
     let before = topic(&typed);
 
+    // A master may have marked the topic since it was observed. Only a resource that declines the list undoes that.
+    let changes_order =
+        (wanted.ordered && !before.ordered) || (wanted.declines_list && !before.declines_list);
     let changes = [
-        (ORDERED, wanted.ordered != before.ordered, Some(wanted.ordered.to_string())),
+        (ORDERED, changes_order, Some(wanted.ordered.to_string())),
         (
             PLACEMENT,
             wanted.placement != before.placement,
@@ -185,6 +189,21 @@ mod tests {
                 TopicConfig { attributes: attributes.into_iter().collect(), ..TopicConfig::default() };
             let request = topic_config("t", &Topic { retention_hours, ..topic(&existing) }, Some(&existing));
             assert_eq!(request.attributes.get("+reserve.time").map(String::as_str), written, "{stored:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_resource_that_declines_the_list_stores_that() {
+        let plain = TopicConfig::default();
+        let marked =
+            TopicConfig { attributes: [(ORDERED.to_owned(), "true".to_owned())].into(), ..plain.clone() };
+
+        for existing in [&plain, &marked] {
+            let written = [false, true].map(|declines_list| {
+                let request = topic_config("t", &Topic { declines_list, ..topic(&plain) }, Some(existing));
+                request.attributes.get("+queue.ordered").cloned()
+            });
+            assert_eq!(written, [None, Some("false".to_owned())]);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Client, Connections, queue_layouts};
+use client::{Client, Connections, queue_layouts, survey};
 use futures::future::join_all;
 use planner::observed::{MasterTopics, NameServerLists, Observation, ObservedTopics, Obstacle, TopicCopy};
 use protocol::bodies::queue_layout::TopicNames;
@@ -35,6 +35,7 @@ pub(crate) async fn topics(connections: &Connections, groups: &Groups) -> Observ
     for (_, master) in masters.iter().flatten() {
         let relevant = master.topics.iter().filter(|(_, copy)| copy.needs_list || copy.placement.is_some());
         names.topics.extend(relevant.map(|(name, _)| name.clone()));
+        names.topics.extend(master.consumed_orderly.iter().cloned());
     }
 
     let masters = join_all(masters.into_iter().map(|master| complete(master, &names))).await;
@@ -92,7 +93,14 @@ async fn served(server: Option<NameServer>, names: &TopicNames) -> Option<NameSe
 }
 
 async fn ordered_topics(client: &Client, also: &TopicNames) -> Result<MasterTopics, QueryError> {
-    let response = queue_layouts::ordered_topics(client, also).await?;
+    let mut response = queue_layouts::ordered_topics(client, also).await?;
+    if !response.consumed_orderly.is_empty() {
+        // A broker refuses to store a list for these.
+        for name in survey::system_topics(client).await? {
+            response.consumed_orderly.remove(&name);
+        }
+    }
+
     Ok(MasterTopics {
         topics: response.topics.iter().map(convert).collect(),
         consumed_orderly: response.consumed_orderly,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use manifest::cluster::status::{GroupState, KeyMove, MAX_LISTED_TOPICS, TopicsStatus};
 use manifest::cluster::{IdleGroups, ScaleInPolicy};
+use manifest::versions::is_later;
 
 use super::applied_config::configured_permission;
 use super::outcome::Outcome;
@@ -22,6 +23,9 @@ use crate::topology::READ_WRITE;
 /// The maximum number of topics that one step moves, and that its event names.
 /// It bounds how long a reconcile waits for consumers.
 const MAX_TOPICS_PER_STEP: usize = 16;
+
+/// The first version in which a topic gets a list because it is consumed in order.
+const AUTOMATIC_LISTS_SINCE: &str = "1.0.0";
 
 /// Plans the changes of queue lists, and reports what moves wait for. A paused cluster only finishes the moves that
 /// have closed queues.
@@ -109,6 +113,12 @@ pub(super) fn hold_on_leaving(desired: &Desired, index: u32) -> Option<Hold> {
     input(desired).hold_on_leaving(index).filter(|_| !is_forced && !desired.follows(index))
 }
 
+pub(super) fn hold_on_restart(desired: &Desired) -> Option<Waiting> {
+    let input = input(desired);
+    let message = format!("members restart when topic {} has its fixed queue list", input.hold_on_restart()?);
+    Some(Waiting::pending(WaitReason::MovingKeys, message))
+}
+
 /// Returns whether a broker group in this state accepts messages, apart from restarts.
 pub(super) fn has_producers(desired: &Desired, index: u32, state: GroupState) -> bool {
     match state {
@@ -179,6 +189,7 @@ pub(crate) fn input<'a>(desired: &Desired<'a>) -> Input<'a> {
         observed: &desired.observed.topics,
         discovery_time: times.read_only,
         ignore_idle_after: Some(times.ignore_idle_groups_after).filter(|time| drops_idle && !time.is_zero()),
+        heeds_orderly_consumers: !is_later(AUTOMATIC_LISTS_SINCE, &desired.effective.version),
         now: desired.now.as_second(),
     }
 }

@@ -10,7 +10,7 @@ use manifest::cluster::{Approval, PrimaryUpdate};
 use serde_json::{Value, json};
 
 use super::applied_config::{configured_permission, permission_since};
-use super::key_moves::has_producers;
+use super::key_moves::{has_producers, hold_on_restart};
 use super::rollout::{self, RestartMethod, RolloutDecision};
 use super::{controller_commands, outdated, service_redirect, window};
 use crate::decisions::outcome::Outcome;
@@ -77,10 +77,11 @@ pub(crate) fn decide_rollout(
         _ => None,
     };
 
+    let hold = others_restart(desired).filter(|_| !begun).or_else(|| window_is_closed(desired));
     let rules = rollout::Rules {
         max_groups: usize::try_from(rollout.max_groups_in_parallel).unwrap_or(1),
         acks: usize::try_from(desired.effective.brokers.required_acks).unwrap_or(usize::MAX),
-        hold: others_restart(desired).filter(|_| !begun).or_else(|| window_is_closed(desired)),
+        hold: hold.or_else(|| hold_on_restart(desired)),
         hold_masters,
         pause: desired.validated.times().pause_between,
         routes_since: routes_since(observed, phase),
@@ -108,7 +109,7 @@ fn routes_since(observed: &ObservedMembers, phase: &PriorRestarts) -> Option<Tim
 
 /// Returns why no restart may begin at this time.
 pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
-    others_restart(desired).or_else(|| window_is_closed(desired))
+    others_restart(desired).or_else(|| window_is_closed(desired)).or_else(|| hold_on_restart(desired))
 }
 
 fn others_restart(desired: &Desired) -> Option<Waiting> {

@@ -99,6 +99,8 @@ pub struct Topic {
     pub retention_hours: Option<u64>,
     /// Whether it has a fixed queue list, or gets one.
     pub ordered: bool,
+    /// Whether it gets no list, however its clients use it.
+    pub declines_list: bool,
     /// How many of its queues the list needs, once it has one. No document sets this.
     pub listed_queues: Option<i32>,
     /// The only broker groups that may have write queues. Brokers store it, so that scaling respects it.

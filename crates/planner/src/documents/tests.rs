@@ -170,6 +170,7 @@ fn topic(read_queues: i32, write_queues: i32) -> Topic {
         message_type: None,
         retention_hours: None,
         ordered: false,
+        declines_list: false,
         listed_queues: None,
         placement: None,
         spread: false,

@@ -63,6 +63,13 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         let listed_queues = observed.and_then(|topic| topic.listed_queues);
         // A broker group that only stores the queue list needs no queues.
         let read_queues = if !placed && observed.map(queues) == Some(0) { 0 } else { spec.read_queues };
+        let ordered = spec.ordered.unwrap_or_else(|| match observed {
+            // The topic gets its type with this update.
+            Some(observed) if observed.message_type.is_none() => observed.ordered || has_ordered_type,
+            Some(observed) => observed.ordered,
+            None => has_ordered_type,
+        });
+        let has_declined = observed.is_some_and(|topic| topic.declines_list);
         let desired = Topic {
             listed_queues,
             read_queues: observed
@@ -79,12 +86,8 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
                 .as_deref()
                 .and_then(parse_duration)
                 .map(|period| period.as_secs() / 3_600),
-            ordered: spec.ordered.unwrap_or_else(|| match observed {
-                // The topic gets its type with this update.
-                Some(observed) if observed.message_type.is_none() => observed.ordered || has_ordered_type,
-                Some(observed) => observed.ordered,
-                None => has_ordered_type,
-            }),
+            ordered,
+            declines_list: !ordered && (spec.ordered.is_some() || has_declined),
             // A topic that is only observed matches its placement if its write queues do.
             placement: if is_managed {
                 placement.clone()
@@ -132,7 +135,7 @@ fn request_list(comparison: &mut Comparison<'_>) {
         input.reachable_masters().filter(|(master, _)| master.state != GroupState::Joining)
     {
         if let Some(observed) = tables.topics.get(&comparison.entity.name) {
-            let desired = Topic { ordered: true, ..observed.clone() };
+            let desired = Topic { ordered: true, declines_list: false, ..observed.clone() };
             comparison.plan_update(master, differences(observed, &desired), Change::Topic(desired));
         }
     }

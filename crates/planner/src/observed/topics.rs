@@ -20,9 +20,9 @@ pub struct ObservedTopics {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MasterTopics {
-    /// Its copies of the topics that are ordered or placed on any master.
+    /// Its copies of the topics that are ordered, consumed in order or placed on any master.
     pub topics: BTreeMap<String, TopicCopy>,
-    /// The other topics that have orderly consumers.
+    /// The topics that have orderly consumers, if its version is 0.3. Later ones set [`TopicCopy::needs_list`].
     pub consumed_orderly: BTreeSet<String>,
 }
 

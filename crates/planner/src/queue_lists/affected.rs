@@ -18,9 +18,6 @@ impl Input<'_> {
             return None;
         }
 
-        let masters = self.groups.keys().filter_map(|index| self.master(*index));
-        let mut without_list: BTreeSet<String> =
-            masters.flat_map(|master| master.consumed_orderly.clone()).collect();
         let mut status = TopicsStatus::default();
         for topic in self.topics() {
             let entry = |groups: &BTreeSet<u32>| TopicGroups {
@@ -34,15 +31,10 @@ impl Input<'_> {
                 let hosts = layout.list.groups().into_iter().filter_map(|name| topic.host_named(name));
                 let spread = topic.spread() == Some(SPREAD_ALWAYS);
                 status.ordered.push(TopicGroups { spread, ..entry(&hosts.map(|host| host.index).collect()) });
-                without_list.remove(topic.name);
-            } else if topic.copies().any(|copy| copy.needs_list) && !topic.is_overridden() {
-                without_list.insert(topic.name.to_owned());
             }
         }
-        status.without_list.extend(without_list);
 
-        let omitted =
-            truncate(&mut status.ordered) + truncate(&mut status.placed) + truncate(&mut status.without_list);
+        let omitted = truncate(&mut status.ordered) + truncate(&mut status.placed);
         Some(TopicsStatus { omitted: i32::try_from(omitted).unwrap_or(i32::MAX), ..status })
     }
 }
@@ -68,7 +60,7 @@ pub fn of_documents(documents: &[Document], cluster: &ClusterStatus) -> TopicsSt
     status
 }
 
-/// Says what happens to `topics` when the broker groups change from one status to the other. Risks come first.
+/// Says what happens to `topics` when the broker groups change from one status to the other. Obstacles come first.
 pub fn describe(topics: &TopicsStatus, before: &ClusterStatus, after: &ClusterStatus) -> Vec<String> {
     let remaining = staying(after);
     let added = &remaining - &staying(before);
@@ -86,10 +78,6 @@ pub fn describe(topics: &TopicsStatus, before: &ClusterStatus, after: &ClusterSt
     let grows = !added.is_empty();
 
     let effects = [
-        (
-            "messages can be reordered in topics without a fixed queue list (give them one with ordered: true)",
-            topics.without_list.clone(),
-        ),
         (
             "placed topics with no other broker group block the drain until their placement changes",
             select(&topics.placed, &|entry| is_on(entry, &removed) && !is_on(entry, &remaining)),

@@ -1,8 +1,8 @@
-//! Decides whether topics keep a broker group from joining or leaving. Either would change the queues of a topic that has
-//! no list yet.
+//! Decides whether topics keep a broker group from joining, leaving or restarting. Each would change the queues of a
+//! topic that has no list yet.
 
 use super::topic::Topic;
-use super::{Input, target};
+use super::{ChangeKind, Decision, Input, moves, target};
 use crate::observed::GroupState;
 
 /// Why a broker group must stay as it is.
@@ -40,6 +40,13 @@ impl Input<'_> {
             return Some(Hold::Unknown);
         }
         self.topics().filter_map(|topic| self.hold_by(&topic, index)).min()
+    }
+
+    /// Returns a topic whose first list must be stored before a member restarts. One that waits for a member holds nothing
+    /// back, because a restart may be what that member needs.
+    pub(crate) fn hold_on_restart(&self) -> Option<&str> {
+        let is_due = |topic: &Topic| matches!(moves::decide(topic), Some(Decision::Change(change)) if change.kind == ChangeKind::Fix);
+        self.topics().filter(|topic| topic.newest().is_none()).find(is_due).map(|topic| topic.name)
     }
 
     fn hold_by(&self, topic: &Topic, index: u32) -> Option<Hold> {

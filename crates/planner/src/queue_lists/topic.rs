@@ -94,7 +94,14 @@ impl<'a> Topic<'a> {
 
     /// Returns whether the topic is ordered, and producers would get its list.
     pub(super) fn needs_list(&self) -> bool {
-        self.copies().any(|copy| copy.needs_list) && self.reason_against_list().is_none()
+        let is_ordered = self.copies().any(|copy| copy.needs_list) || self.has_orderly_consumer();
+        is_ordered && self.reason_against_list().is_none()
+    }
+
+    fn has_orderly_consumer(&self) -> bool {
+        let mut masters = self.hosts.iter().filter_map(|host| self.input.master(host.index));
+        self.input.heeds_orderly_consumers
+            && masters.any(|master| master.consumed_orderly.contains(self.name))
     }
 
     pub(super) fn reason_against_list(&self) -> Option<&'static str> {
@@ -112,7 +119,7 @@ impl<'a> Topic<'a> {
         }
     }
 
-    pub(super) fn is_overridden(&self) -> bool {
+    fn is_overridden(&self) -> bool {
         self.name_servers().any(|lists| {
             matches!(lists, NameServerLists::Served { overridden, .. } if overridden.contains(self.name))
         })

@@ -20,7 +20,8 @@ pub struct TopicNames {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OrderedTopics {
-    /// The topics that have orderly consumers, but need no fixed queue list by their settings.
+    /// The topics that have orderly consumers, but need no fixed queue list by their settings. Only version 0.3
+    /// reports them. Later brokers store that in the settings.
     pub consumed_orderly: BTreeSet<String>,
     /// The topics that need a fixed queue list or have a placement, and those that the request names.
     pub topics: Vec<TopicConfig>,

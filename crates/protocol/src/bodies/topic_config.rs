@@ -90,6 +90,11 @@ impl TopicConfig {
     pub fn message_type(&self) -> Option<&str> {
         self.attributes.get(MESSAGE_TYPE).map(String::as_str)
     }
+
+    /// Returns whether the topic has the type `FIFO`, so that every consumer group gets its messages in order.
+    pub fn is_fifo(&self) -> bool {
+        self.message_type() == Some("FIFO")
+    }
 }
 
 impl Default for TopicConfig {

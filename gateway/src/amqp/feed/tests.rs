@@ -156,6 +156,25 @@ fn a_selector_picks_a_later_message_of_a_group() {
 }
 
 #[test]
+fn a_queue_that_keeps_its_order_goes_to_one_consumer_at_a_time() {
+    let of_queue = |(name, queue_id)| {
+        let mut ungrouped = message(name, None);
+        ungrouped.keep_queue_order("broker", queue_id);
+        ungrouped
+    };
+    let mut state = State::default();
+    let inboxes = [(); 2].map(|()| state.add_inbox(Arc::default(), Selector::default()));
+    state.add([(b'a', 0), (b'b', 0), (b'c', 1)].map(of_queue).into(), 0);
+
+    let mut held = Vec::new();
+    for id in inboxes {
+        state.set_capacity(id, 1);
+        held.extend(take(&mut state, id, Instant::now()));
+    }
+    assert_eq!(names(&held), "ac");
+}
+
+#[test]
 fn a_message_that_expires_after_a_selector_has_skipped_it_is_dropped() {
     // An AMQP header with a time to live of 1 ms. The records were born in 1970.
     let header = Bytes::from_static(&[0x00, 0x53, 0x70, 0xc0, 5, 3, 0x40, 0x40, 0x52, 1]);

@@ -56,6 +56,24 @@ fn the_latest_valid_list_is_served_while_a_group_registers_it() {
 }
 
 #[test]
+fn a_restarted_name_server_serves_the_whole_list_whichever_group_registers_first() {
+    let go_list = |routes: &Routes| {
+        let entries = go_route(routes).queue_datas.into_iter().enumerate();
+        let writable = entries.filter(|(_, it)| it.write_queue_nums > 0 && it.perm & 2 != 0);
+        Vec::from_iter(writable.map(|(position, it)| (position, it.broker_name, it.write_queue_nums)))
+    };
+    let register = |names: &[&str]| table(&PLAIN, names.iter().map(|name| listed(name, "1/a:4;b:4")));
+    let whole = go_list(&register(&["a", "b", "c"]));
+
+    // `c` was added after the list was made. Go producers have no queue until a listed group is there.
+    for (first, expected) in [("a", &whole[..]), ("b", &whole[..]), ("c", &[][..])] {
+        let routes = register(&[first]);
+        assert_eq!(route(&routes).order_topic_conf.as_deref(), Some("a:4;b:4"), "{first}");
+        assert_eq!(go_list(&routes), expected, "{first}");
+    }
+}
+
+#[test]
 fn a_member_that_is_behind_does_not_revert_the_list_during_an_election() {
     let behind = Registration { broker_id: 1, forwards: true, ..listed("a", "1/a:4;b:4") };
     assert_eq!(served(&table(&PLAIN, [listed("a", "2/a:4;a:4"), behind])).unwrap(), "2/a:4;a:4");

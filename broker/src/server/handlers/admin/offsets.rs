@@ -19,6 +19,7 @@ use super::messages::MAX_BODY;
 use crate::base::error::ResponseError;
 use crate::base::offsets::{Queues, key};
 use crate::messaging::consumption::lag::{self, Progress};
+use crate::messaging::consumption::unordered::is_read_concurrently;
 use crate::messaging::consumption::{scan, skipped};
 use crate::messaging::reads::cold::{self, Estimate};
 use crate::messaging::response::HandlerResult;
@@ -60,7 +61,7 @@ pub fn consume_stats(
             return Err(ResponseError::failed(remark));
         }
 
-        if broker.unordered.contains(&broker.consumption_context, &r.consumer_group, &topic, Instant::now()) {
+        if is_read_concurrently(&broker.consumption_context, &r.consumer_group, &config, Instant::now()) {
             stats.unordered_topics.push(topic.clone());
         }
         if broker.store.begin() > 0 {

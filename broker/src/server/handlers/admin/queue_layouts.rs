@@ -2,7 +2,6 @@
 //! (19071) and PAUSE_QUEUES (19072). See docs/internals/queue-lists.md.
 
 use std::io;
-use std::time::Instant;
 
 use protocol::bodies::queue_layout::{OrderedTopics, PauseQueues, SetQueueLayout, TopicNames};
 use protocol::bodies::topic_config::TopicConfig;
@@ -20,24 +19,14 @@ use crate::server::broker::Broker;
 
 /// Returns whether [`list`] may return anything. Never blocks on I/O.
 pub fn has_ordered_topics(broker: &Broker) -> bool {
-    broker.topics.any(is_ordered_or_placed) || !broker.locks.is_empty() || broker.groups.has_orderly()
+    broker.topics.any(is_ordered_or_placed)
 }
 
 /// Returns the topics that a change of broker groups affects.
 pub fn list(broker: &Broker, also: &TopicNames) -> OrderedTopics {
     let all = broker.topics.snapshot().topics.into_iter();
     let wanted = all.filter(|topic| is_ordered_or_placed(topic) || also.topics.contains(&topic.topic_name));
-
-    let is_orderly =
-        |group: &str| broker.groups.get(group).is_some_and(|group| group.consume_message_orderly);
-    let popped = broker.pop.subscriptions().into_iter().filter(|(group, _)| is_orderly(group));
-    let mut consumed_orderly = broker.locks.topics(Instant::now());
-    consumed_orderly.extend(popped.map(|(_, topic)| topic));
-    consumed_orderly.retain(|name| {
-        !names::is_group_topic(name) && broker.topics.get(name).is_some_and(|topic| !needs_list(&topic))
-    });
-
-    OrderedTopics { topics: wanted.map(|topic| (*topic).clone()).collect(), consumed_orderly }
+    OrderedTopics { topics: wanted.map(|topic| (*topic).clone()).collect(), ..OrderedTopics::default() }
 }
 
 /// Pauses sends to some queues, and makes their consumers commit.
@@ -155,11 +144,8 @@ fn check_consumed(
     Ok(())
 }
 
-fn needs_list(topic: &TopicConfig) -> bool {
-    declared::needs_list(&topic.attributes, topic.order)
-}
-
 fn is_ordered_or_placed(topic: &TopicConfig) -> bool {
-    (needs_list(topic) || topic.attributes.contains_key(declared::PLACEMENT))
+    (declared::needs_list(&topic.attributes, topic.order)
+        || topic.attributes.contains_key(declared::PLACEMENT))
         && !names::is_group_topic(&topic.topic_name)
 }

@@ -16,13 +16,10 @@ pub struct TopicsStatus {
     /// The topics whose placement names broker groups.
     #[schemars(length(max = MAX_LISTED_TOPICS))]
     pub placed: Vec<TopicGroups>,
-    /// The topics that are ordered or have orderly consumers, but have no fixed queue list. Scaling can reorder them.
-    #[schemars(length(max = MAX_LISTED_TOPICS))]
-    pub without_list: Vec<String>,
     /// The topics whose keys are being moved.
     #[schemars(length(max = MAX_LISTED_TOPICS))]
     pub moves: Vec<KeyMove>,
-    /// The number of entries that did not fit in `ordered`, `placed` and `withoutList`.
+    /// The number of entries that did not fit in `ordered` and `placed`.
     pub omitted: i32,
 }
 

@@ -412,7 +412,7 @@ impl World {
     }
 
     /// Returns the state that the API server holds.
-    fn state(&self) -> Observed {
+    pub fn state(&self) -> Observed {
         let mut observed = Observed { operator: self.operator.clone(), ..self.kubernetes.observed() };
         let class = |is_default| ObservedStorageClass { can_expand: true, is_default };
         let node = |number| {

@@ -71,6 +71,7 @@ impl Operator {
             observed: &observed,
             discovery_time: Duration::from_secs(self.discovery_s),
             ignore_idle_after: None,
+            heeds_orderly_consumers: true,
             now: cluster.now,
         };
         advance_groups(cluster, &input)?;

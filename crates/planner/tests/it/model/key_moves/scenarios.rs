@@ -4,7 +4,7 @@ use planner::observed::{GroupState, NameServerLists, Observation};
 use planner::queue_lists::ChangeKind;
 use planner::step::Action;
 
-use super::brokers::{Cluster, name};
+use super::brokers::{Cluster, TOPIC, name};
 use super::operator::Execution;
 use crate::model::Random;
 use crate::model::kubernetes::World;
@@ -15,14 +15,20 @@ struct Scenario {
     cluster: Cluster,
     /// Whether the masters accept changes of the list.
     accepts_changes: bool,
+    /// Whether the masters report an orderly consumer of the topic, as those of version 0.3 do.
+    reports_locks: bool,
 }
 
 fn manifest(brokers: &str) -> manifest::Validated {
+    manifest_of(manifest::versions::CURRENT, brokers)
+}
+
+fn manifest_of(version: &str, brokers: &str) -> manifest::Validated {
     let head = "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: { name: mq, namespace: default }";
-    manifest::load(&format!(
-        "{head}\nspec: {{ brokers: {{ {brokers}, replicasPerGroup: 1, storage: {{ size: 10Gi }} }} }}"
-    ))
-    .unwrap()
+    let text = format!(
+        "{head}\nspec: {{ version: {version}, brokers: {{ {brokers}, replicasPerGroup: 1, storage: {{ size: 10Gi }} }} }}"
+    );
+    manifest::load(&testkit::light::manifest(&text)).unwrap()
 }
 
 impl Scenario {
@@ -32,7 +38,16 @@ impl Scenario {
         settle(&mut world);
         let cluster = Cluster::new(2, None);
         world.ordered_topics = cluster.observed();
-        Scenario { world, cluster, accepts_changes: true }
+        Scenario { world, cluster, accepts_changes: true, reports_locks: false }
+    }
+
+    /// Two broker groups of version 0.3, with an orderly consumer of an ordinary topic.
+    fn with_locks() -> Scenario {
+        let mut world = World::new(manifest_of("0.3.0", "groups: 2"), false);
+        settle(&mut world);
+        let mut cluster = Cluster::new(2, None);
+        cluster.brokers.values_mut().for_each(|broker| broker.topic.needs_list = false);
+        Scenario { world, cluster, accepts_changes: true, reports_locks: true }
     }
 
     fn with_list() -> Scenario {
@@ -54,7 +69,7 @@ impl Scenario {
         let random = &mut Random::with_state(11);
         for _ in 0..50 {
             self.world.tick(random, false);
-            self.world.ordered_topics = self.cluster.observed();
+            self.observe();
             reconcile(&mut self.world, random, false).unwrap();
 
             for change in
@@ -64,6 +79,20 @@ impl Scenario {
             }
             self.cluster.register();
         }
+    }
+
+    fn observe(&mut self) {
+        self.world.ordered_topics = self.cluster.observed();
+        for master in self.world.ordered_topics.masters.values_mut() {
+            if let Observation::Known(master) = master {
+                master.topics.values_mut().for_each(|copy| copy.needs_list |= copy.state.is_some());
+                master.consumed_orderly.extend(self.reports_locks.then(|| TOPIC.to_owned()));
+            }
+        }
+    }
+
+    fn has_list(&self) -> bool {
+        self.cluster.route().1.is_some()
     }
 
     fn list(&self) -> String {
@@ -106,6 +135,35 @@ fn a_new_group_is_read_only_until_the_list_is_fixed_and_then_moves_no_key() {
     scenario.accepts_changes = true;
     scenario.run();
     assert_eq!((scenario.permission(2), &*scenario.list()), ("6", "g0:4;g1:4"));
+}
+
+#[test]
+fn a_topic_with_locks_gets_its_list_when_its_cluster_is_upgraded_and_before_a_member_restarts() {
+    let mut scenario = Scenario::with_locks();
+    scenario.run();
+    assert!(!scenario.has_list(), "a cluster of version 0.3 stays as it is");
+
+    let pods =
+        |scenario: &Scenario| Vec::from_iter(scenario.world.state().pods.into_iter().map(|pod| pod.uid));
+    let before = pods(&scenario);
+    scenario.accepts_changes = false;
+    scenario.edit("groups: 2");
+    assert_eq!(pods(&scenario), before);
+    assert_eq!([0, 1].map(|group| scenario.permission(group)), ["6", "6"]);
+
+    scenario.accepts_changes = true;
+    scenario.run();
+    assert!(scenario.has_list());
+    assert_ne!(pods(&scenario), before);
+}
+
+#[test]
+fn a_topic_with_locks_keeps_its_keys_in_a_scale_out_that_comes_with_the_upgrade() {
+    let mut scenario = Scenario::with_locks();
+    scenario.cluster.add_group(GroupState::Joining);
+    scenario.cluster.broker(2).topic.needs_list = false;
+    scenario.edit("groups: 3");
+    assert_eq!((scenario.has_list(), &*scenario.list()), (true, "g0:4;g1:4"));
 }
 
 #[test]

@@ -1,0 +1,100 @@
+//! Stores `queue.ordered=true` in a topic whose clients depend on the order of its messages. The operator then gives it a
+//! fixed queue list, also while those clients are offline.
+//!
+//! | A client | shows that with |
+//! |---|---|
+//! | orderly push consumer | a lock on a queue |
+//! | orderly POP or gRPC consumer | an orderly pop |
+//! | pull or lite pull consumer | a subscription in its heartbeat |
+//! | producer | a message with a sharding key |
+
+use access::JMS_REPLY_TOPIC;
+use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};
+use protocol::bodies::topic_config::TopicConfig;
+use protocol::names;
+use queue_list::declared::{self, ORDERED};
+use tracing::{debug, info};
+
+use super::metadata::Change;
+use super::state::Catalog;
+use crate::base::clock::{blocking, now_ms};
+use crate::base::tenant::Tenant;
+
+/// The topic of a connection's last message with a sharding key. It saves the next such messages a lookup.
+#[derive(Default)]
+pub struct LastKeyedTopic {
+    /// The generation of the topic table in which it needed no mark.
+    generation: u64,
+    name: String,
+}
+
+impl LastKeyedTopic {
+    /// Marks the topic of a message with a sharding key.
+    #[inline(never)]
+    pub fn on_send(&mut self, catalog: &Catalog, topic: &str) {
+        let generation = catalog.topics.generation();
+        if self.generation == generation && self.name == topic {
+            return;
+        }
+
+        match catalog.topics.get(topic) {
+            Some(config) if lacks_mark(catalog, &config) => store_mark(catalog, topic),
+            _ => {
+                self.generation = generation;
+                topic.clone_into(&mut self.name);
+            }
+        }
+    }
+}
+
+/// Marks the topics of a consumer that pulls by itself. It gets each queue in order, and may rely on that.
+pub fn on_heartbeat(catalog: &Catalog, consumer: &ConsumerData) {
+    if consumer.consume_type == ConsumeType::ConsumeActively && !names::is_system_group(&consumer.group_name)
+    {
+        let subscriptions = consumer.subscription_data_set.iter();
+        subscriptions.filter_map(|of| catalog.topics.get(&of.topic)).for_each(|topic| mark(catalog, &topic));
+    }
+}
+
+/// Marks a topic, unless its settings already decide. After a failure, the next use tries again.
+pub fn mark(catalog: &Catalog, topic: &TopicConfig) {
+    if lacks_mark(catalog, topic) {
+        store_mark(catalog, &topic.topic_name);
+    }
+}
+
+fn lacks_mark(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    let name = &topic.topic_name;
+    let is_decided =
+        topic.attributes.contains_key(ORDERED) || declared::needs_list(&topic.attributes, topic.order);
+    let is_internal =
+        || names::is_group_topic(name) || catalog.topics.is_system(name) || name == JMS_REPLY_TOPIC;
+    !is_decided && !is_internal()
+}
+
+#[cold]
+fn store_mark(catalog: &Catalog, name: &str) {
+    if !catalog.role.is_master() {
+        return;
+    }
+
+    // The topic is read again under the lock, so that this cannot undo a concurrent update or deletion.
+    let mutate = |changes: &mut Vec<Change>| {
+        let Some(stored) = catalog.topics.get(name).filter(|topic| lacks_mark(catalog, topic)) else {
+            return Ok(());
+        };
+
+        let mut topic = (*stored).clone();
+        topic.attributes.insert(ORDERED.to_owned(), true.to_string());
+        catalog.topics.put(topic.clone(), now_ms())?;
+        changes.push(Change::PutTopic(topic));
+        info!(topic = name, "a client uses the topic in order, so it gets {ORDERED}=true");
+        Ok(())
+    };
+
+    // Otherwise the whole topic would count against the shares of the client's user.
+    match blocking(|| Tenant::without(|| catalog.change(mutate))) {
+        Ok(()) => catalog.changed.notify_one(),
+        Err(error) => debug!(topic = name, "cannot store {ORDERED} yet: {error}"),
+    }
+}
