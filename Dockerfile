@@ -106,7 +106,7 @@ COPY --from=build-dev /gantry /gantry
 LABEL org.opencontainers.image.title="gantry-dev" org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.description="A Gantry cluster in one container, for development and tests"
 # Commands in the container use the internal listener, whose broker addresses do not depend on published ports.
-ENV PATH=/ GANTRY_BIND=0.0.0.0 GANTRY_ADVERTISE=localhost GANTRY_DATA=/data NAMESRV_ADDR=127.0.0.1:9856
+ENV PATH=/ GANTRY_BIND=0.0.0.0 GANTRY_ADVERTISE=localhost GANTRY_DATA=/data GANTRY_IN_DEVELOPMENT_IMAGE=true NAMESRV_ADDR=127.0.0.1:9856
 VOLUME /data
 # Name server, broker, proxy (gRPC), MQTT, AMQP, console.
 EXPOSE 9876 10911 8081 1883 5672 9875

@@ -18,3 +18,7 @@ spec:
   proxy: { enabled: true, replicas: 1 }
   gateway: { enabled: true, replicas: 1 }
   logging: { format: Text }
+  # This cluster is open: every client that reaches it can read, write and delete everything. Remove these two lines to
+  # get users and TLS between servers.
+  acl: { enabled: false }
+  tls: { internal: Disabled }

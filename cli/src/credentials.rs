@@ -234,6 +234,16 @@ impl Login {
     }
 }
 
+/// Adds the user and the TLS settings that a cluster supplies, unless the command has its own.
+pub fn fill(options: &mut ClientOptions, user: Option<Credentials>, tls: Connector) {
+    if options.signer.get().is_none() {
+        options.signer = Signer::new(user);
+    }
+    if options.tls == Connector::default() {
+        options.tls = tls;
+    }
+}
+
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }

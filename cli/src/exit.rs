@@ -120,7 +120,10 @@ pub fn format_error(error: &anyhow::Error) -> String {
 
 /// Remedies keyed by a part of RocketMQ's remark, because these causes share a response code.
 const REMEDIES: [(&str, &str); 5] = [
-    ("username cannot be null.", "the cluster requires authentication: give --user and --secret-file"),
+    (
+        "username cannot be null.",
+        "the cluster requires authentication: give --user and --secret-file, or --profile with the file client.properties of a user's Secret",
+    ),
     ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
     (
         "access Group:TOOLS_CONSUMER",

@@ -7,6 +7,7 @@ use planner::observed::ObservedCluster;
 
 use crate::exit::format_error;
 
+pub mod administrator;
 mod api;
 pub mod forward;
 pub mod operator_settings;

@@ -2,8 +2,8 @@
 
 use admin::topics::Admin;
 use clap::Args;
-use client::Connections;
 use client::routes::Routes;
+use client::{ClientOptions, Connections};
 
 use crate::credentials;
 use crate::kubernetes::{KubeOptions, forward, is_plugin};
@@ -135,10 +135,23 @@ impl Arguments {
         self.routes_for(CommandScope::Cluster).await
     }
 
+    /// Returns the connection options for these name servers. If this user runs them with `gantry up`, that supplies the
+    /// credentials and the TLS settings that are not given.
+    ///
+    /// # Errors
+    /// The given ones cannot be used.
+    pub async fn options_for(&self, name_servers: &str) -> anyhow::Result<ClientOptions> {
+        let mut options = self.login.options()?;
+        if let Some(found) = local::login::find(name_servers).await {
+            credentials::fill(&mut options, found.user, found.tls);
+        }
+        Ok(options)
+    }
+
     async fn routes_for(&self, scope: CommandScope) -> anyhow::Result<Routes> {
         match decide(self, None, scope, Environment::current(self))? {
             Target::NameServer { address, cluster } => {
-                let routes = Routes::new(Connections::new(self.login.options()?), &address);
+                let routes = Routes::new(Connections::new(self.options_for(&address).await?), &address);
                 let Some(cluster) = cluster else { return Ok(routes) };
                 Admin::new(routes.clone()).cluster_info_with(&cluster).await?;
                 Ok(routes.for_cluster(&cluster))

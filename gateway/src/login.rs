@@ -18,6 +18,8 @@ use crate::peer::Peer;
 
 /// The authorizer verifies signatures, not passwords, so a password is stored as its signature of this text.
 const CHALLENGE: &[u8] = b"gantry-gateway";
+const WRONG_LOGIN: &str = "wrong user name or password";
+const NO_LOGIN: &str = "no user name was given.";
 const PLAIN_PASSWORD: &str = "passwords are accepted only over TLS; use TLS or set allowPlainPasswords";
 
 #[derive(Clone)]
@@ -171,7 +173,9 @@ impl Login {
         match self.account() {
             // Only the audit log reveals whether the name or the password was wrong.
             Err(denial) if self.is_enforced(&denial) => {
-                Err(ResponseError::new(Code::Unauthorized, "wrong user name or password"))
+                let hint = self.authorizer().credentials_hint().filter(|_| self.user.is_empty());
+                let text = hint.map_or_else(|| WRONG_LOGIN.to_owned(), |hint| format!("{NO_LOGIN} {hint}"));
+                Err(ResponseError::new(Code::Unauthorized, text))
             }
             _ => Ok(()),
         }

@@ -49,7 +49,7 @@ impl Gateway {
             outages: Outages::new(&cluster, config.send_timeout),
             cluster,
             permissions,
-            acceptor: process.tls.acceptor(Port::Main),
+            acceptor: process.tls.acceptor(Port::Listener(settings::tls::GATEWAY_PORT.to_owned())),
             load_balancers: LoadBalancers::new(&config.proxy_protocol_from),
             connections: Slots::new(config.max_connections),
             login_bytes: bytes

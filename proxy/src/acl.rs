@@ -60,7 +60,7 @@ impl Call {
     /// Returns the user that signed the call, or `None` if authentication fails and ACLs are not enforced.
     pub async fn authenticate(&self) -> Result<Option<Arc<Account>>> {
         let Some(Signature { user, date, mac }) = self.signature.as_deref() else {
-            return self.apply_acl_mode(Err(AccessDenied::unsigned()));
+            return self.apply_acl_mode(Err(self.proxy().permissions.access.authorizer.unsigned()));
         };
         let permissions = &self.proxy().permissions;
         permissions.load(user).await?;

@@ -50,7 +50,7 @@ impl Handshake {
             .map_err(io::Error::other)?;
         server.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Handshake {
-            acceptor: tls.acceptor(Port::Main).with_alpn(&[b"h2"]),
+            acceptor: tls.acceptor(Port::Listener(settings::tls::PROXY_PORT.to_owned())).with_alpn(&[b"h2"]),
             self_signed: Arc::new(server).into(),
             load_balancers: LoadBalancers::new(&config.proxy_protocol_from),
         })

@@ -88,7 +88,7 @@ async fn run_until_shutdown(
         }
         let port = RemotingPort::new(proxy.clone());
         port.register(&process.metrics);
-        port.serve(listener, process.tls.acceptor(Port::Main))
+        port.serve(listener, process.tls.acceptor(Port::Listener(settings::tls::REMOTING_PORT.to_owned())))
     });
 
     let serve = async {

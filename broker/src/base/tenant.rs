@@ -80,7 +80,7 @@ impl Tenant {
             return Ok(());
         }
 
-        let Caller::User(name) = &self.holder else { return Err(AccessDenied::unsigned()) };
+        let Caller::User(name) = &self.holder else { return Err(authorizer.unsigned()) };
         let account = authorizer.enabled_account(name)?;
         let topics = topics.into_iter().map(|topic| Requirement::topic(topic, Actions::SUB));
         topics

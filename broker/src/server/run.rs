@@ -289,7 +289,7 @@ fn prepare_role(broker: &Broker) -> Result<Option<String>, RunError> {
 fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
     let started_at = Instant::now();
     let fail = |source| RunError::Open { dir: config.store_dir.display().to_string(), source };
-    std::fs::create_dir_all(&config.store_dir).map_err(|e| fail(e.into()))?;
+    daemon::files::create_private_dir(&config.store_dir).map_err(|e| fail(e.into()))?;
     if !config.live.elected {
         // Removing that file is how a store returns to a fixed (not elected) master.
         mirror::accept_removal(&RealDisk, &config.store_dir.join("epochs.json"))

@@ -28,7 +28,7 @@ impl ArchivePaths {
     /// Both directories must be absolute.
     pub(crate) fn new(data: &Path, base: &Path, cluster: &str) -> ArchivePaths {
         let secrets = data.join(format!("{cluster}-archive-secrets"));
-        ArchivePaths { default: data.join("archive"), base: base.to_owned(), secrets }
+        ArchivePaths { default: data.join(crate::files::ARCHIVE), base: base.to_owned(), secrets }
     }
 
     /// Replaces the paths in a broker's live settings.

@@ -12,6 +12,7 @@ use manifest::versions::{CURRENT, is_later};
 use manifest::{Bundle, Role, Validated};
 use members::{Caller, Secret};
 use planner::access::SERVER;
+use planner::access::users::{GeneratedUser, PASSWORD};
 use planner::documents::record_name;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
@@ -224,6 +225,11 @@ impl Cluster {
     /// Returns the path of the CA certificate that clients must trust, if there is one.
     pub fn authority(&self) -> Option<PathBuf> {
         Some(self.access.join(SERVER.authorities)).filter(|file| file.exists())
+    }
+
+    /// Returns the directory with the credentials of a generated user, if the cluster has that user.
+    pub fn credentials(&self, user: GeneratedUser) -> Option<PathBuf> {
+        Some(self.data.join(user.secret(&self.name))).filter(|dir| dir.join(PASSWORD).exists())
     }
 
     /// Returns the current credentials and TLS settings for calling members, regardless of what they require of

@@ -4,7 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use daemon::files::{Mode, replace};
+use daemon::files::{Mode, create_private_dir, make_private, replace};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::placement::Placement;
@@ -12,6 +12,8 @@ use crate::settings::Settings;
 use crate::start_error::StartError;
 
 const LOCK: &str = "gantry.lock";
+/// The directory of the archive of a manifest without `url`.
+pub(crate) const ARCHIVE: &str = "archive";
 
 /// A data directory that is locked for as long as this value lives.
 pub(crate) struct DataDir {
@@ -35,6 +37,8 @@ impl DataDir {
         let path =
             fs::canonicalize(&path).map_err(|source| file_error("find data directory", &path, source))?;
         let lock = lock(&path)?;
+        close_to_others(&path, cluster)
+            .map_err(|source| file_error("set the permissions of", &path, source))?;
         Ok(DataDir { path, temporary, _lock: lock })
     }
 
@@ -49,7 +53,7 @@ impl DataDir {
 
 /// Creates the member's directory, clears its ephemeral storage and writes its settings.
 pub(crate) fn prepare(placement: &Placement) -> Result<(), StartError> {
-    fs::create_dir_all(&placement.dir)
+    create_private_dir(&placement.dir)
         .map_err(|source| file_error("create directory", &placement.dir, source))?;
     remove_ephemeral(placement)?;
     write_settings(&placement.properties_file(), &placement.name, &placement.properties)?;
@@ -70,7 +74,7 @@ fn write_settings(path: &Path, member: &str, settings: &Settings) -> Result<(), 
         "# {member}: written by gantry up; edit the manifest instead.\n{}",
         daemon::config::write(&pairs)
     );
-    replace(path, text.as_bytes(), Mode::Public).map_err(|source| file_error("write", path, source))
+    replace(path, text.as_bytes(), Mode::Private).map_err(|source| file_error("write", path, source))
 }
 
 /// Removes the member's store if it is ephemeral.
@@ -94,6 +98,27 @@ pub(crate) fn remove_dir(path: &Path) -> Result<(), StartError> {
 /// Writes a secret to a file that only its owner can read.
 pub(crate) fn write_token(path: &Path, token: &str) -> Result<(), StartError> {
     replace(path, token.as_bytes(), Mode::Private).map_err(|source| file_error("write", path, source))
+}
+
+/// Closes the cluster's directories to other users, also those that an earlier release has created. The data directory
+/// itself stays as it is if it has other contents, because it may be a project's or a home directory.
+fn close_to_others(data: &Path, cluster: &str) -> std::io::Result<()> {
+    let prefix = format!("{cluster}-");
+    let mut has_other_contents = false;
+
+    for entry in fs::read_dir(data)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let name = name.to_string_lossy();
+
+        if name != LOCK && name != ARCHIVE && !name.starts_with(&prefix) {
+            has_other_contents = true;
+        } else if entry.file_type()?.is_dir() {
+            make_private(&entry.path())?;
+        }
+    }
+
+    if has_other_contents { Ok(()) } else { make_private(data) }
 }
 
 fn create_temporary(cluster: &str) -> Result<PathBuf, StartError> {
@@ -155,6 +180,28 @@ mod tests {
         }
         drop(first);
         assert!(DataDir::open(Some(&path), "dev").is_ok());
+    }
+
+    #[test]
+    fn existing_directories_of_the_cluster_are_closed_to_other_users() {
+        use std::os::unix::fs::PermissionsExt;
+
+        for (other, expected) in [("archive", [0o700, 0o700, 0o700]), ("src", [0o755, 0o700, 0o755])] {
+            let data = tempfile::tempdir().unwrap();
+            let dirs = ["", "dev-broker-0-0", other].map(|name| data.path().join(name));
+            for dir in &dirs {
+                fs::create_dir_all(dir).unwrap();
+                fs::set_permissions(dir, fs::Permissions::from_mode(0o755)).unwrap();
+            }
+
+            DataDir::open(Some(data.path()), "dev").unwrap();
+
+            assert_eq!(
+                dirs.map(|dir| dir.metadata().unwrap().permissions().mode() & 0o777),
+                expected,
+                "{other}"
+            );
+        }
     }
 
     #[test]

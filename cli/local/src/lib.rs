@@ -29,6 +29,8 @@
 //! | `free_ports.rs`, `port_holder.rs` | checks whether a port is free, and finds the process that uses it |
 //! | `files.rs`, `state_file.rs` | the data directory: lock, member directories, settings and persisted state |
 //! | `secrets.rs` | Secrets as directories: those the user provides, and the one that members read |
+//! | `credentials.rs` | the directories with the credentials of the generated users |
+//! | `login.rs` | how a command finds the credentials of the cluster that it addresses |
 //! | `child.rs` | spawning, signalling and logging of one process |
 //! | `kept_ports.rs` | keeps a broker's client ports open across a crash and restart |
 //! | `health.rs` | readiness probes |
@@ -45,6 +47,7 @@ mod clock;
 mod cluster;
 pub mod console;
 pub mod control;
+mod credentials;
 mod documents;
 mod event;
 pub mod exposure;
@@ -53,6 +56,7 @@ mod free_ports;
 mod frontends;
 mod health;
 mod kept_ports;
+pub mod login;
 pub mod member;
 mod member_queries;
 mod member_states;

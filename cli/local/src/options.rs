@@ -68,5 +68,7 @@ pub mod variables {
     pub const BIND: &str = "GANTRY_BIND";
     pub const DATA: &str = "GANTRY_DATA";
     pub const MAPPED_PORTS: &str = "GANTRY_MAPPED_PORTS";
-    pub const ALL: [&str; 4] = [ADVERTISE, BIND, DATA, MAPPED_PORTS];
+    /// Set by the development image, whose container limits who reaches the cluster.
+    pub const IN_DEVELOPMENT_IMAGE: &str = "GANTRY_IN_DEVELOPMENT_IMAGE";
+    pub const ALL: [&str; 5] = [ADVERTISE, BIND, DATA, IN_DEVELOPMENT_IMAGE, MAPPED_PORTS];
 }

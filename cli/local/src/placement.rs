@@ -8,6 +8,7 @@ use manifest::cluster::{Stateless, StorageType};
 use manifest::{BrokerRole, Role, Validated};
 use members::ProbeResults;
 use planner::Timestamp;
+use planner::access::PLAIN_PASSWORDS;
 use planner::documents::{OWNERS, record_name};
 use planner::names::ordinal_of;
 use planner::observed::ObservedPod;
@@ -152,7 +153,12 @@ impl HostLayout {
             access_dir: &self.access_dir(model.manifest().name()),
             stop_timeout: self.stop_timeout,
         };
-        let properties = static_settings(&model.static_settings(pod).unwrap_or_default(), &local_config);
+        let mut properties = static_settings(&model.static_settings(pod).unwrap_or_default(), &local_config);
+        // The planner allows passwords without TLS only because it takes the gateway to be internal.
+        let is_exposed = self.exposure.as_ref().is_some_and(|exposure| !exposure.bind.is_loopback());
+        if is_exposed && !model.manifest().cluster().spec.gateway.config.contains_key(PLAIN_PASSWORDS) {
+            properties.remove(PLAIN_PASSWORDS);
+        }
         let mut live = model.live_settings(pod).map(|text| live_settings(&text, &local_config));
         live.iter_mut().for_each(|live| self.archive.localize(live, model.manifest()));
         let ephemeral = model.manifest().cluster().spec.brokers.storage.kind == StorageType::EmptyDir;

@@ -9,6 +9,7 @@ use manifest::Validated;
 use manifest::documents::Documents;
 use members::documents::Target;
 use members::{Members, ProbeResults, RemoteMembers, Secret};
+use planner::access::users::APPLICATION;
 use planner::in_memory::MemberCall;
 use planner::observed::Observation;
 use tokio::sync::watch;
@@ -30,9 +31,10 @@ use crate::placement::{HostLayout, Placement, store};
 use crate::progress::ProgressReporter;
 use crate::start_error::StartError;
 use crate::supervisor::Listener;
-use crate::{health, secrets, state_file};
+use crate::{credentials, health, login, secrets, state_file};
 
 mod archive;
+mod clients;
 mod processes;
 mod start;
 
@@ -50,6 +52,8 @@ pub(crate) struct Runner {
     responses: ProbeResults,
     /// Current contents of the directory from which members read their certificates and users.
     mounted: Secret,
+    /// Current contents of the directories with the generated users' credentials.
+    credentials: BTreeMap<PathBuf, Secret>,
     /// Current contents of the directories from which brokers read the archive's Secrets.
     archive_secrets: BTreeMap<PathBuf, Secret>,
     running: BTreeMap<String, Running>,
@@ -107,6 +111,8 @@ impl Runner {
         let mounted = self.mount_archive_secrets();
         self.note_error(mounted);
         self.run_members();
+        let written = self.write_credentials();
+        self.note_error(written);
         let wrote = converged.wrote || !self.member_calls.is_empty();
         std::mem::take(&mut self.deleted_stores).iter().for_each(|pod| self.remove_store(pod));
         while let Some(call) = self.member_calls.pop() {
@@ -146,6 +152,7 @@ impl Runner {
         }
         let owners = self.layout.owners_file(self.model.manifest().name());
         cluster["status"][crate::control::OWNERS_FILE] = owners.to_string_lossy().into();
+        cluster["status"][login::STATUS_KEY] = serde_json::to_value(self.login_source()).unwrap_or_default();
         cluster
     }
 
@@ -203,8 +210,7 @@ impl Runner {
     pub(crate) fn declared(&self) -> Declared {
         let (groups, manifest) = (groups(&self.model, &self.layout), self.model.manifest());
         let secrets = self.user_secrets().into_iter().map(|(name, secret)| (name, secret.data)).collect();
-        let mut client_config = self.model.client_config();
-        client_config.retain(|key, _| ["clusterName", "ca.crt"].contains(&key.as_str()));
+        let mut client_config = self.client_config();
         client_config.insert("namesrvAddr".to_owned(), groups.name_servers.join(";"));
         Declared {
             documents: Documents { declared: self.documents.declared.clone(), secrets },
@@ -216,7 +222,8 @@ impl Runner {
     }
 
     fn mount(&mut self) -> Result<(), StartError> {
-        let secret = self.model.access();
+        let mut secret = self.model.access();
+        credentials::add_hint(&mut secret, &self.credentials_dir(APPLICATION));
         secrets::mount(&self.access_dir(), &self.mounted, &secret)?;
         self.mounted = secret;
         Ok(())

@@ -49,7 +49,8 @@ pub struct Arguments {
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match target::resolve(&arguments.target, arguments.name.as_ref())? {
         Target::NameServer { address, cluster } => {
-            let routes = Routes::new(Connections::new(arguments.target.login.options()?), &address);
+            let routes =
+                Routes::new(Connections::new(arguments.target.options_for(&address).await?), &address);
             if arguments.watch {
                 watch(&routes, cluster.as_deref(), arguments.output).await
             } else {

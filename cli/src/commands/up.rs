@@ -16,6 +16,7 @@ use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::versions::CURRENT;
 use manifest::{Bundle, Validated};
 use planner::weaknesses;
+use rustix::fs::Mode;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{BAD_MANIFEST, CANNOT_START, Failure, MEMBER_FAILED};
@@ -40,7 +41,7 @@ mod watched;
   # A broker group with automatic failover, whose data is kept
   gantry up deploy/failover.yaml --data ./data
   # Serve clients on other machines
-  gantry up --bind 0.0.0.0 --advertise mq.example.com")]
+  gantry up deploy/failover.yaml --bind 0.0.0.0 --advertise mq.example.com")]
 pub struct Arguments {
     /// The manifest, a YAML file with one RocketMQCluster and any topics, consumer groups, users and Secrets [default: the quickstart]
     file: Option<PathBuf>,
@@ -78,8 +79,15 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             let text = manifest_file::read(file)?;
             (read_manifest(&file.display().to_string(), &text)?, Some(WatchedFile::new(file, text)))
         }
-        None => (read_manifest("that is built in", manifest_file::QUICKSTART)?, None),
+        None => {
+            arguments.addresses.check_for_quickstart()?;
+            (read_manifest("that is built in", manifest_file::QUICKSTART)?, None)
+        }
     };
+
+    // The servers inherit the mask, so no other user of this machine can read messages or logs.
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+
     let mut options = LocalOptions::new(std::env::current_exe().context("find this command's own file")?);
     options.documents = documents;
     options.console = !arguments.no_console;

@@ -24,7 +24,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use super::{Kubernetes, cluster_selector};
+use super::{Kubernetes, administrator, cluster_selector};
 use crate::output;
 
 /// Timeout for this process to connect to the local port opened for it.
@@ -43,6 +43,8 @@ pub async fn routes(
 ) -> anyhow::Result<Routes> {
     let json = kubernetes.require_cluster(name).await?;
     let cluster = ObservedCluster::read(&json)?;
+    administrator::log_in(&kubernetes, name, &json, &mut options).await;
+
     let mut listeners = json["spec"]["listeners"].as_array().into_iter().flatten();
     let requires_tls =
         listeners.any(|listener| listener["name"] == INTERNAL && listener["tls"]["mode"] == "Required");

@@ -4,6 +4,7 @@
 mod archive;
 mod benchmarks;
 mod documents;
+mod generated_users;
 mod mqtt_commands;
 mod new_defaults;
 mod secured;

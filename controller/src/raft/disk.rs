@@ -10,7 +10,7 @@
 //! | | `vote`, `purged`, `snapshot` | Raft state |
 //! | | `live` | the last live settings |
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -53,7 +53,7 @@ impl Disk {
     pub async fn open(dir: &Path) -> io::Result<Arc<Disk>> {
         let dir = dir.to_owned();
         blocking(move || {
-            fs::create_dir_all(&dir)?;
+            daemon::files::create_private_dir(&dir)?;
             let file = dir.join("controller.redb");
             let why = match std::panic::catch_unwind(|| contain_blocking(|| Disk::open_file(&file))) {
                 Ok(Err(e)) if damage::is_damage(&*e, &file) => e.to_string(),

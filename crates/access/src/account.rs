@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use protocol::bodies::acl::{AclInfo, DISABLE, ENABLE, NORMAL, Quotas, SUPER, UserInfo};
+use protocol::bodies::acl::{AclInfo, DISABLE, ENABLE, NORMAL, Quotas, SUPER, UserInfo, subject};
 use protocol::signature::{Key, Secret};
 
 use crate::error::InvalidEdit;
@@ -69,6 +69,18 @@ impl Account {
 
     pub(crate) fn new(name: &str, privilege: Privilege) -> Account {
         Account { name: name.to_owned(), privilege, ..Account::default() }
+    }
+
+    /// Creates an account for a user from a credential file, where a normal user is an application's.
+    pub(crate) fn configured(name: &str, privilege: Privilege) -> Account {
+        let permissions = (privilege == Privilege::Normal).then(Permissions::of_application);
+        Account { permissions: permissions.unwrap_or_default(), ..Account::new(name, privilege) }
+    }
+
+    /// Returns the entries whose resource contains `filter`, if there are any.
+    pub fn acl(&self, filter: &str) -> Option<AclInfo> {
+        let policies = self.permissions.policies(filter);
+        (!policies.is_empty()).then(|| AclInfo { policies, subject: subject(&self.name) })
     }
 
     pub(crate) fn add_key(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {

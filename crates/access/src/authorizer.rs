@@ -47,6 +47,11 @@ pub struct Policy {
     pub inner_users: Vec<Credentials>,
     /// Super users that no request can change. A name may have several secrets.
     pub super_users: Vec<Credentials>,
+    /// Users that may send to and consume from every topic, and that no request can change. A name may have several
+    /// secrets.
+    pub application_users: Vec<Credentials>,
+    /// Tells a client without credentials where they are.
+    pub credentials_hint: Option<String>,
     pub quotas: QuotaPolicy,
 }
 
@@ -67,22 +72,29 @@ pub struct Authorizer {
 struct Directory {
     default: Decision,
     quotas: QuotaPolicy,
+    credentials_hint: Option<String>,
     /// The users from the policy. They shadow stored users of the same name.
     configured: HashMap<String, Arc<Account>>,
     stored: HashMap<Arc<str>, Arc<Account>>,
 }
 
 impl Directory {
-    /// Adds a meter to a stored account if quotas apply to it. The user's current meter is kept, so that a change of its
-    /// password or permissions does not refill its quotas.
-    fn metered(&self, mut account: Account) -> (Arc<str>, Arc<Account>) {
+    /// Returns the entry of a stored account.
+    fn metered(&self, account: Account) -> (Arc<str>, Arc<Account>) {
+        let current = self.stored.get(account.name.as_str());
+        (account.name.as_str().into(), self.with_meter(account, current))
+    }
+
+    /// Adds a meter to an account if quotas apply to it. The meter of its `current` version is kept, so that a change of
+    /// its password or permissions does not refill its quotas.
+    fn with_meter(&self, mut account: Account, current: Option<&Arc<Account>>) -> Arc<Account> {
         let quotas = self.quotas.effective(account.quotas, account.privilege);
-        let current = self.stored.get(account.name.as_str()).and_then(|current| current.meter.clone());
+        let current = current.and_then(|current| current.meter.clone());
         let meter = current.or_else(|| quotas.map(|_| Arc::new(Meter::new(&account.name))));
         // A meter that is no longer needed becomes unlimited, because waiting requests may still hold it.
         meter.iter().for_each(|meter| meter.configure(quotas.unwrap_or_default(), self.quotas.report_only));
         account.meter = quotas.and(meter);
-        (account.name.as_str().into(), Arc::new(account))
+        Arc::new(account)
     }
 }
 
@@ -326,11 +338,27 @@ impl Authorizer {
     /// The name is empty, or the user is unknown or disabled.
     pub fn enabled_account(&self, name: &str) -> Result<Arc<Account>, AccessDenied> {
         match self.account(name) {
-            _ if name.is_empty() => Err(AccessDenied::unsigned()),
+            _ if name.is_empty() => Err(self.unsigned()),
             None => Err(AccessDenied::unknown(name)),
             Some(account) if account.disabled => Err(AccessDenied::disabled(name)),
             Some(account) => Ok(account),
         }
+    }
+
+    /// Returns the error for a request without credentials, which says where they are.
+    #[cold]
+    pub fn unsigned(&self) -> AccessDenied {
+        AccessDenied::unsigned().with_hint(self.credentials_hint().as_deref())
+    }
+
+    /// Returns the sentence that tells a client without credentials where they are.
+    pub fn credentials_hint(&self) -> Option<String> {
+        self.directory.load().credentials_hint.clone()
+    }
+
+    /// Returns whether a user is one of the policy's.
+    pub fn is_configured(&self, name: &str) -> bool {
+        self.directory.load().configured.contains_key(name)
     }
 
     /// Returns the names of the policy's users.
@@ -340,25 +368,19 @@ impl Authorizer {
 
     /// Returns the meters of all users that have one.
     pub fn meters(&self) -> Vec<Arc<Meter>> {
-        self.directory.load().stored.values().filter_map(|account| account.meter.clone()).collect()
+        let directory = self.directory.load();
+        let stored =
+            directory.stored.values().filter(|account| !directory.configured.contains_key(&account.name));
+        stored.chain(directory.configured.values()).filter_map(|account| account.meter.clone()).collect()
     }
 
-    /// Applies a policy. If an inner user and a super user have the same name, the super user is ignored.
+    /// Applies a policy. If it has a name with several privilege levels, all but the highest are ignored.
     pub fn set_policy(&self, policy: &Policy) {
-        let mut configured: HashMap<String, Arc<Account>> = HashMap::new();
-        for (privilege, all) in
-            [(Privilege::Inner, &policy.inner_users), (Privilege::Super, &policy.super_users)]
-        {
-            for Credentials { user, secret } in all {
-                let account =
-                    configured.entry(user.clone()).or_insert_with(|| Arc::new(Account::new(user, privilege)));
-                if account.privilege == privilege {
-                    Arc::make_mut(account).add_key(Some(secret), None);
-                }
-            }
-        }
+        let configured = configured_accounts(policy);
+
         self.change(|directory| {
-            (directory.default, directory.configured) = (policy.default, configured);
+            directory.default = policy.default;
+            directory.credentials_hint.clone_from(&policy.credentials_hint);
             if std::mem::replace(&mut directory.quotas, policy.quotas) != policy.quotas {
                 directory.stored = directory
                     .stored
@@ -366,6 +388,15 @@ impl Authorizer {
                     .map(|account| directory.metered(Account::clone(account)))
                     .collect();
             }
+
+            let entry = |(name, account): (String, Account)| {
+                let account = match account.privilege {
+                    Privilege::Normal => directory.with_meter(account, directory.configured.get(&name)),
+                    Privilege::Super | Privilege::Inner => Arc::new(account),
+                };
+                (name, account)
+            };
+            directory.configured = configured.into_iter().map(entry).collect();
         });
         self.mode.store(policy.mode as u8, Ordering::Release);
     }
@@ -445,4 +476,25 @@ impl Authorizer {
         };
         Ok(&last.insert((generation, account)).1)
     }
+}
+
+/// Returns the users of a policy by name.
+fn configured_accounts(policy: &Policy) -> HashMap<String, Account> {
+    let levels = [
+        (Privilege::Inner, &policy.inner_users),
+        (Privilege::Super, &policy.super_users),
+        (Privilege::Normal, &policy.application_users),
+    ];
+
+    let mut accounts = HashMap::new();
+    for (privilege, all) in levels {
+        for Credentials { user, secret } in all {
+            let account =
+                accounts.entry(user.clone()).or_insert_with(|| Account::configured(user, privilege));
+            if account.privilege == privilege {
+                account.add_key(Some(secret), None);
+            }
+        }
+    }
+    accounts
 }

@@ -54,6 +54,12 @@ impl AccessDenied {
         AccessDenied::new(Reason::Unsigned, "", |_| "username cannot be null.".to_owned())
     }
 
+    /// Appends a sentence. The beginning of the remark, on which tools match, stays the same.
+    pub(crate) fn with_hint(mut self, hint: Option<&str>) -> AccessDenied {
+        self.remark.extend(hint.into_iter().flat_map(|hint| [" ", hint]));
+        self
+    }
+
     pub(crate) fn unknown(user: &str) -> AccessDenied {
         AccessDenied::new(Reason::UnknownUser, user, |user| format!("User:{user} is not found."))
     }

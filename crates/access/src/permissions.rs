@@ -9,6 +9,16 @@ use crate::error::{InvalidEdit, printable};
 use crate::mqtt;
 use crate::resource::{Actions, Kind, Network, Pattern};
 
+/// The resources of an application user, each with the decision for `Pub` and `Sub`. Brokers keep their own state in the
+/// denied ones. The trace topic has none of these prefixes.
+const APPLICATION: [(&str, &str); 5] = [
+    ("Topic:*", ALLOW),
+    ("Group:*", ALLOW),
+    ("Topic:rmq_sys_*", DENY),
+    ("Topic:RMQ_SYS_TRANS_*", DENY),
+    ("Group:CID_RMQ_SYS_*", DENY),
+];
+
 /// The effect of an ACL entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Decision {
@@ -51,6 +61,18 @@ impl Permissions {
             }
         }
         Ok(Permissions::sorted(entries))
+    }
+
+    /// Returns the permissions of an application user: it may send and consume everywhere, and do nothing else.
+    pub(crate) fn of_application() -> Permissions {
+        let entry = |(resource, decision): (&str, &str)| EntryInfo {
+            actions: vec!["Pub".to_owned(), "Sub".to_owned()],
+            decision: decision.to_owned(),
+            resource: resource.to_owned(),
+            source_ips: Vec::new(),
+        };
+        let policy = PolicyInfo { entries: APPLICATION.map(entry).to_vec(), policy_type: None };
+        Permissions::parse(&[policy]).expect("the entries are valid constants")
     }
 
     /// Returns the entries whose resource contains `filter`, in their wire format.

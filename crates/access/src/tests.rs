@@ -10,6 +10,7 @@ use protocol::signature::{self, Credentials, Secret};
 
 use super::*;
 
+mod application;
 mod mqtt;
 
 const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 2, 3));

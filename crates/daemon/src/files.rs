@@ -1,8 +1,8 @@
-//! Small files: reading with a size limit, and atomic replacement.
+//! Small files: reading with a size limit, and atomic replacement. Also the permissions of data directories.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use settings::encoding::decode;
@@ -68,10 +68,51 @@ pub fn replace(path: &Path, content: &[u8], mode: Mode) -> io::Result<()> {
     File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
 }
 
+/// Creates a directory for data if it is missing, and closes it to other users. Blocks.
+///
+/// # Errors
+/// It cannot be created.
+pub fn create_private_dir(dir: &Path) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    make_private(dir)
+}
+
+/// Closes a directory, and so everything in it, to other users. One that belongs to another user, such as the root of a
+/// mounted volume, stays as it is. Blocks.
+///
+/// # Errors
+/// Any other I/O error.
+pub fn make_private(dir: &Path) -> io::Result<()> {
+    let mode = fs::metadata(dir)?.permissions().mode() & 0o7777;
+    let private = private_mode(mode);
+    if private == mode {
+        return Ok(());
+    }
+
+    match fs::set_permissions(dir, fs::Permissions::from_mode(private)) {
+        // Some network file systems have no permissions to set.
+        Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => Ok(()),
+        result => result,
+    }
+}
+
+fn private_mode(mode: u32) -> u32 {
+    const STICKY: u32 = 0o1000;
+    const SET_GROUP_ID: u32 = 0o2000;
+
+    if mode & STICKY != 0 {
+        // It is meant for all users, as `/tmp` is.
+        mode
+    } else if mode & SET_GROUP_ID != 0 {
+        // Kubernetes marks the volumes of an `fsGroup` so. The next pod may have another user ID.
+        mode & !0o007
+    } else {
+        mode & !0o077
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
-
     use super::*;
 
     #[test]
@@ -114,6 +155,23 @@ mod tests {
         assert_eq!(replaced(Mode::Preserve), 0o600);
         fs::set_permissions(&path, fs::Permissions::from_mode(0o664)).unwrap();
         assert_eq!([Mode::Preserve, Mode::Private].map(replaced), [0o664, 0o600]);
+    }
+
+    #[test]
+    fn a_data_directory_is_closed_to_others_but_not_to_its_fs_group() {
+        let directory = tempfile::tempdir().unwrap();
+
+        for (before, after) in [(0o755, 0o700), (0o2775, 0o2770), (0o1777, 0o1777)] {
+            fs::set_permissions(&directory, fs::Permissions::from_mode(before)).unwrap();
+
+            create_private_dir(directory.path()).unwrap();
+
+            assert_eq!(
+                directory.path().metadata().unwrap().permissions().mode() & 0o7777,
+                after,
+                "{before:o}"
+            );
+        }
     }
 
     #[test]

@@ -33,6 +33,10 @@ impl Permissions {
 
     /// Refreshes a user in the authorizer. Fails only while ACLs are enforced.
     pub async fn load(self: &Arc<Self>, user: &str) -> Result<()> {
+        // Its password is in this server's files, so it can log in while a broker group is down.
+        if self.access.authorizer.is_configured(user) {
+            return Ok(());
+        }
         match self.users.get(user, |old| Box::pin(self.clone().fetch(user.to_owned(), old))).await {
             Err(error) if self.are_enforced() => Err(error),
             _ => Ok(()),

@@ -15,6 +15,7 @@
 //! | `stateless.rs` | fields shared by proxy, gateway and console |
 //! | `listeners.rs`, `relay.rs`, `security.rs` | listeners; their relays; TLS and access control |
 //! | `archive.rs` | the archive, and restoring from one |
+//! | `frontend_ports.rs` | the TLS mode of each port of the proxy and the gateway |
 //! | `quotas.rs` | quotas of users, and limits of namespaces |
 //! | `kubernetes.rs` | settings of pods and other Kubernetes objects |
 //! | `observe.rs` | logs and metrics |
@@ -36,6 +37,7 @@ mod change;
 mod console;
 mod controllers;
 mod frontend;
+mod frontend_ports;
 mod kubernetes;
 mod listeners;
 mod name_servers;
@@ -57,7 +59,8 @@ pub use change::{
 };
 pub use console::{Console, TrustedHeader};
 pub use controllers::{ControllerLoss, ControllerStorage, Controllers, Failover, UncleanElection};
-pub use frontend::{Autoscaling, Frontend, FrontendService, ServiceType};
+pub use frontend::{Autoscaling, Frontend, FrontendService, ServiceTls, ServiceType};
+pub use frontend_ports::FrontendPort;
 pub use kubernetes::{
     AntiAffinity, CommonMetadata, Deletion, DeletionPolicy, Dns, Image, ImageOverrides, Object, PullPolicy,
     PullSecret, Resources, Scheduling, Spread, Toggle, ToggleOff, UserIds,

@@ -9,6 +9,7 @@ use client::broker::{self, TIMEOUT};
 use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use futures::{FutureExt, StreamExt, stream};
 use planner::Timestamp;
+use planner::access::users::APPLICATION;
 use planner::documents::{self, Backlog, Call, Change, Entity, Kind, Plan, PlanInput, Queries, Tables, User};
 use planner::observed::{GroupState, ReaderId};
 use protocol::bodies::acl::subject;
@@ -287,7 +288,8 @@ impl MasterState {
             let acls: BTreeMap<_, _> = acls.into_iter().map(|acl| (acl.subject.clone(), acl)).collect();
             for info in users::list_users(&self.client, TIMEOUT).await? {
                 let user = wire::user(&info, acls.get(&subject(&info.username)));
-                if user.is_super && info.password.is_none() {
+                // A user from a credential file is listed without a password.
+                if info.password.is_none() && (user.is_super || info.username == APPLICATION.name) {
                     _ = tables.built_in.insert(Entity::new(Kind::User, &info.username));
                 } else {
                     _ = tables.users.insert(info.username, user);

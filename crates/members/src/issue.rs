@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use planner::Timestamp;
+use planner::access::users::{PASSWORD, PREVIOUS_PASSWORD, credentials};
 use planner::access::{Entry, INNER_USER, INNER_USERS, MEMBER, SERVER, SUPER_USERS, SecretWrite};
 use planner::step::Action;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
@@ -39,24 +40,23 @@ pub fn fill(
     let name = &write.object.reference.name;
     let mut texts = BTreeMap::new();
     for entry in &write.entries {
-        let generated =
-            generate(entry, name, secrets, now).map_err(|why| IssueError { secret: name.clone(), why })?;
-        texts.extend(generated.into_iter().map(|(key, text)| (key.to_owned(), text)));
+        let generated = generate(entry, name, secrets, now);
+        texts.extend(generated.map_err(|why| IssueError { secret: name.clone(), why })?);
     }
     Ok(write.to_action(texts))
 }
 
-fn generate<'a>(
-    entry: &'a Entry,
+fn generate(
+    entry: &Entry,
     own: &str,
     secrets: &BTreeMap<String, Secret>,
     now: Timestamp,
-) -> Result<Vec<(&'a str, String)>, String> {
+) -> Result<BTreeMap<String, String>, String> {
     let secret = |name: &str| secrets.get(name).ok_or_else(|| format!("there is no Secret {name}"));
     let existing = |key: &str| secrets.get(own)?.get(key).ok();
     let signing_error =
         |name: &str, error: rcgen::Error| format!("sign with Secret {name}: {error}; restore or delete it");
-    Ok(match entry {
+    let texts: Vec<(&str, String)> = match entry {
         Entry::Text { key, text } => vec![(key, text.clone())],
         Entry::Copy { key, from } => {
             let mut text = String::new();
@@ -70,13 +70,23 @@ fn generate<'a>(
         }
         // The account with which the cluster's servers call each other. An existing password is kept.
         Entry::InnerUser => {
-            let password = HEXLOWER.encode(&rand::random::<[u8; SECRET_BYTES]>());
+            let password = new_password();
             vec![(
                 INNER_USERS,
                 existing(INNER_USERS).map_or(format!("{INNER_USER}:{password}\n"), str::to_owned),
             )]
         }
         Entry::SuperUser { from } => vec![(SUPER_USERS, secret(from)?.user()?)],
+        Entry::Credentials { user, access, client_config } => {
+            let own = existing(PASSWORD).map(str::trim).filter(|password| !password.is_empty());
+            let copy = || user.password_in(secrets.get(access)?.get(user.key).ok()?);
+            let password = own.or_else(copy).map_or_else(new_password, str::to_owned);
+            return Ok(credentials(client_config, user.name, &password));
+        }
+        Entry::GeneratedUser { user, from } => {
+            let own = secret(from)?;
+            vec![(user.key, user.lines(own.get(PASSWORD)?, own.get(PREVIOUS_PASSWORD).ok())?)]
+        }
         Entry::Authority { name, until } => {
             let generated = authority(params(name, &BTreeSet::new(), now, *until)?, existing(SERVER.key));
             let [certificate, key] = generated.map_err(|error| signing_error(own, error))?;
@@ -92,7 +102,13 @@ fn generate<'a>(
             let [certificate, key] = generated.map_err(|error| signing_error(authority, error))?;
             vec![(keys.certificate, certificate), (keys.key, key)]
         }
-    })
+    };
+
+    Ok(texts.into_iter().map(|(key, text)| (key.to_owned(), text)).collect())
+}
+
+fn new_password() -> String {
+    HEXLOWER.encode(&rand::random::<[u8; SECRET_BYTES]>())
 }
 
 fn params(
@@ -137,6 +153,7 @@ fn signed(
 mod tests {
     use std::sync::Arc;
 
+    use planner::access::users::ADMINISTRATOR;
     use planner::object::{Kind, Object, ObjectRef};
     use rustls::RootCertStore;
     use rustls::client::WebPkiServerVerifier;
@@ -201,6 +218,24 @@ mod tests {
         assert!(verifies(&[&renewed], &certificate(&first), "10.0.0.1", 0));
         assert!(!verifies(&[&first], &certificate(&replaced), "10.0.0.1", 0));
         assert!(verifies(&[&first, &replaced], &certificate(&replaced), "10.0.0.1", 0));
+    }
+
+    #[test]
+    fn generated_password_is_kept_and_else_recovered_from_the_access_secret() {
+        let password = |pairs: &[(&str, &str)]| {
+            let data = pairs.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned()));
+            let entry = Entry::Credentials {
+                user: ADMINISTRATOR,
+                access: "ca".to_owned(),
+                client_config: BTreeMap::new(),
+            };
+            filled(entry, &Secret::new(data.collect())).data[PASSWORD].clone()
+        };
+        let copy = (SUPER_USERS, "gantry-admin:copied\ngantry-admin:previous\n");
+
+        assert_eq!(password(&[(PASSWORD, "own\n"), copy]), "own");
+        assert_eq!(password(&[copy]), "copied");
+        assert_eq!(password(&[(SUPER_USERS, "root:another\n")]).len(), 2 * SECRET_BYTES);
     }
 
     #[test]

@@ -19,6 +19,9 @@ use crate::names::Names;
 use crate::object::Object;
 use crate::observed::ObservedPod;
 use crate::properties;
+use users::GeneratedUser;
+
+pub mod users;
 
 /// Mount path of the access Secret.
 pub const MOUNT_PATH: &str = "/etc/gantry/access";
@@ -31,6 +34,13 @@ pub const CONSOLE_TLS: &str = "tls-proxy.properties";
 /// Key of the inner user's file. Like `SUPER_USERS`, it has one `name:secret` per line.
 pub const INNER_USERS: &str = "inner-users";
 pub const SUPER_USERS: &str = "super-users";
+pub const APPLICATION_USERS: &str = "application-users";
+/// Key of the access control settings.
+pub const ACL_FILE: &str = "acl.properties";
+/// The setting that tells a client without credentials where they are.
+pub const CREDENTIALS_HINT: &str = "credentialsHint";
+/// The gateway's setting that allows passwords without TLS.
+pub const PLAIN_PASSWORDS: &str = "allowPlainPasswords";
 /// User that members and the operator sign their requests as.
 pub const INNER_USER: &str = "gantry-inner";
 /// DNS name in the certificate that members present to each other.
@@ -67,6 +77,9 @@ pub struct Record {
     /// Versions of the Secrets that the super user and the inner user were copied from.
     pub super_user: Option<String>,
     pub inner_user: Option<String>,
+    /// Version of the Secret that the application user was copied from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub application_user: Option<String>,
 }
 
 /// TLS and access control modes that members enforce on incoming connections.
@@ -75,6 +88,9 @@ pub struct Record {
 pub struct SecurityModes {
     /// TLS mode by listener name. Listeners in mode `Disabled` are omitted.
     pub listeners: BTreeMap<String, TlsMode>,
+    /// TLS mode by port, for those ports of proxies and gateways that have their own.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: BTreeMap<String, TlsMode>,
     pub client_auth: ClientAuth,
     /// TLS mode between members. `Permissive` uses TLS if both sides support it.
     pub internal: TlsMode,
@@ -136,6 +152,18 @@ pub enum Entry {
     SuperUser {
         from: String,
     },
+    /// All keys of a generated user's own Secret. Its password is kept, or else recovered from the Secret `access`, or else
+    /// generated.
+    Credentials {
+        user: GeneratedUser,
+        access: String,
+        client_config: BTreeMap<String, String>,
+    },
+    /// A generated user's key of the access Secret, with the passwords of the Secret `from`.
+    GeneratedUser {
+        user: GeneratedUser,
+        from: String,
+    },
     /// A self-signed CA, stored under the [`SERVER`] keys. An existing private key is reused.
     Authority {
         name: String,
@@ -168,6 +196,9 @@ impl fmt::Display for SecurityModes {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (name, mode) in &self.listeners {
             write!(out, "TLS of listener {name} {mode:?}, ")?;
+        }
+        for (name, mode) in &self.ports {
+            write!(out, "TLS of the {name} port {mode:?}, ")?;
         }
         if self.client_auth != ClientAuth::None {
             write!(out, "client certificates {:?}, ", self.client_auth)?;

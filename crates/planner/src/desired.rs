@@ -1,11 +1,12 @@
 //! The input of every planning decision and object builder: the manifest, the observed state and the time.
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
-use manifest::versions::is_version;
+use manifest::cluster::{ClusterSpec, FrontendPort, Listener, ListenerType, TlsMode};
+use manifest::versions::{is_later, is_version};
 use manifest::{Effective, Existing, Validated, resolve};
 
 use crate::access::Record;
+use crate::access::users::{ADMINISTRATOR, APPLICATION, GeneratedUser};
 use crate::labels::{FINALIZER, Part};
 use crate::names::{INTERNAL, Names};
 use crate::object::{Kind, ObjectRef};
@@ -138,6 +139,39 @@ impl<'a> Desired<'a> {
     pub(crate) fn requires_tls(&self, listener: &Listener) -> bool {
         let applied = self.access.as_ref().filter(|_| listener.name == INTERNAL);
         applied.map_or(listener.tls.mode, |record| record.modes.mode(INTERNAL)) == TlsMode::Required
+    }
+
+    /// Returns the ports of proxies and gateways that have their own TLS mode, by name.
+    pub(crate) fn port_modes(&self) -> impl Iterator<Item = (&'static str, TlsMode)> {
+        let ports = self.spec().frontend_ports().into_iter();
+        ports.filter_map(|port| Some((port.name, port.mode(self.spec(), &self.effective.version)?)))
+    }
+
+    /// Whether clients of the gateway must use TLS.
+    pub(crate) fn gateway_requires_tls(&self) -> bool {
+        let own = self.port_modes().find(|(name, _)| *name == FrontendPort::GATEWAY).map(|(_, mode)| mode);
+        own.or(self.internal().map(|listener| listener.tls.mode)) == Some(TlsMode::Required)
+    }
+
+    /// Whether the cluster has a user that the operator generates.
+    ///
+    /// Once generated, a user stays for as long as its Secret does. Otherwise, naming a super user would lock out all
+    /// applications.
+    pub(crate) fn has_user(&self, user: GeneratedUser) -> bool {
+        let acl = &self.spec().acl;
+        let is_needed = acl.enabled && acl.super_user_secret_ref.is_none();
+
+        let secret = ObjectRef::new(Kind::Secret, user.secret(&self.names.cluster));
+        let exists = self.observed.objects.get(&secret).is_some_and(|secret| !secret.foreign);
+
+        let is_supported =
+            user != APPLICATION || !is_later(GeneratedUser::APPLICATION_SINCE, &self.effective.version);
+        is_supported && (is_needed || exists)
+    }
+
+    /// Returns the generated users that the cluster has.
+    pub(crate) fn generated_users(&self) -> impl Iterator<Item = GeneratedUser> {
+        [ADMINISTRATOR, APPLICATION].into_iter().filter(|user| self.has_user(*user))
     }
 
     pub(crate) fn validity_s(&self) -> i64 {

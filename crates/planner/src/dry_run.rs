@@ -9,6 +9,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
+use crate::desired::Desired;
 use crate::labels::APPROVE;
 use crate::observed::{
     Observation, Observed, ObservedCluster, ObservedNode, ObservedStorageClass, OperatorSettings,
@@ -154,12 +155,13 @@ pub fn simulate(validated: &Validated, observed: &Observed, now: Timestamp) -> D
     let weaknesses =
         Vec::from_iter(weaknesses.iter().filter_map(|found| sentence_with_patch(validated, found)));
 
+    let version = Desired::new(validated, observed, now).effective.version;
     let Recorder { timeline, pauses, .. } = recorder;
     DryRun {
         timeline,
         pauses,
         waiting,
-        limits: [exposure::warnings(&validated.cluster().spec), limits(validated), weaknesses].concat(),
+        limits: [exposure::warnings(spec, &version), limits(validated), weaknesses].concat(),
         after: simulator.observed(),
     }
 }

@@ -15,7 +15,7 @@ pub(crate) mod broker_services;
 pub(crate) mod brokers;
 pub(crate) mod certificates;
 pub(crate) mod child;
-mod client_config;
+pub(crate) mod client_config;
 mod console;
 mod container;
 pub(crate) mod controllers;

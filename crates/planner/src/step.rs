@@ -9,6 +9,7 @@ use manifest::cluster::ClusterStatus;
 pub use protocol::bodies::controller_status::ControllerCommand;
 use serde_json::{Value, json};
 
+use crate::access::users::credentials;
 use crate::access::{Entry, INNER_USERS, SERVER, SUPER_USERS, SecretWrite};
 use crate::object::{Kind, Object, ObjectRef};
 use crate::observed::{ExclusiveMetadata, ObservedPod};
@@ -265,12 +266,20 @@ impl SecretWrite {
     /// Returns the write action with a placeholder for every secret value. The placeholder is also a valid line of a
     /// users file.
     pub(crate) fn with_placeholders(&self) -> Action {
+        const PASSWORD_PLACEHOLDER: &str = "not issued yet";
+
         let placeholder = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
         let texts = self.entries.iter().flat_map(|entry| match entry {
             Entry::Text { key, text } => vec![(key.clone(), text.clone())],
             Entry::Copy { key, .. } => vec![placeholder(key)],
             Entry::InnerUser => vec![placeholder(INNER_USERS)],
             Entry::SuperUser { .. } => vec![placeholder(SUPER_USERS)],
+            Entry::Credentials { user, client_config, .. } => {
+                Vec::from_iter(credentials(client_config, user.name, PASSWORD_PLACEHOLDER))
+            }
+            Entry::GeneratedUser { user, .. } => {
+                vec![(user.key.to_owned(), user.lines(PASSWORD_PLACEHOLDER, None).unwrap_or_default())]
+            }
             Entry::Authority { .. } => vec![placeholder(SERVER.certificate), placeholder(SERVER.key)],
             Entry::Certificate { keys, .. } => vec![placeholder(keys.certificate), placeholder(keys.key)],
         });

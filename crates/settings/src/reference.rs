@@ -31,7 +31,7 @@ enum Scope {
     File,
 }
 
-const SECTIONS: [Section; 14] = [
+const SECTIONS: [Section; 15] = [
     Section {
         heading: "## All servers",
         text: "Every server has these settings, and those for [TLS](#tls) and [access control](#access-control).",
@@ -118,6 +118,13 @@ const SECTIONS: [Section; 14] = [
                   every second; only a change of their paths needs a restart.",
         rows: access::ROWS,
         scope: Scope::WithoutConfigMap,
+    },
+    Section {
+        heading: "### Applications",
+        text: "These are read only from the file of `aclFile`. The operator sets them for the \
+                  [generated users](../deploy/access-control.md).",
+        rows: access::applications::ROWS,
+        scope: Scope::File,
     },
     Section {
         heading: "### Quotas",

@@ -72,7 +72,7 @@ impl Handshake<'_> {
         opened.map_err(|error| self.reject(error))
     }
 
-    /// Returns `None` if the peer skips SASL.
+    /// Returns `None` if the peer has not logged in yet.
     async fn sasl(&mut self) -> io::Result<Option<Login>> {
         if !self.header(SASL).await? {
             return Ok(None);
@@ -82,6 +82,11 @@ impl Handshake<'_> {
         let [mechanism, response] = Value::read(&mut &init[..]).unwrap_or_default().fields();
         let parts = Vec::from_iter(response.binary().unwrap_or_default().splitn(3, |byte| *byte == 0));
         let login = match (mechanism.text(), &parts[..]) {
+            // A SASL outcome has no room for text. The peer is rejected after its open frame instead, with the hint.
+            (Some("ANONYMOUS"), _) if has_credentials_hint(self.peer) => {
+                frame::encode(self.output, 0, code::SASL_OUTCOME, &[UByte(0)], &[]);
+                return Ok(None);
+            }
             (Some("ANONYMOUS"), _) => log_in(self.peer, None).await,
             (Some("PLAIN"), [acting_as, user, password]) if acting_as.is_empty() || acting_as == user => {
                 log_in(self.peer, Some((&String::from_utf8_lossy(user), password))).await
@@ -217,6 +222,12 @@ async fn on_open(amqp: &Arc<Amqp>, open: Value<'_>, login: Login) -> Result<Open
         frame_size,
         heartbeat: idle_ms.map(|ms| Duration::from_millis(ms.into()) / 2),
     })
+}
+
+/// Returns whether an anonymous client is rejected with an error that says where the credentials are.
+fn has_credentials_hint(peer: &Peer) -> bool {
+    let permissions = &peer.gateway.permissions;
+    permissions.are_enforced() && permissions.access.authorizer.credentials_hint().is_some()
 }
 
 async fn log_in(peer: &Peer, credentials: Option<(&str, &[u8])>) -> Result<Login, ResponseError> {

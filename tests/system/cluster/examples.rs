@@ -59,6 +59,8 @@ fn production_example_serves_only_users_with_tls_and_stops_cleanly() {
     let gantry = |verb: &str, variables: &[(&str, &str)]| {
         let mut gantry = Command::new(command::gantry());
         gantry.args([verb, "BenchmarkTest", "-n", &name_server]).envs(variables.iter().copied());
+        // Like a command on another machine, it does not find the credentials through the control socket.
+        gantry.env("TMPDIR", secret.path());
         gantry.env("XDG_CONFIG_HOME", secret.path()).output().expect("gantry starts")
     };
     let sent = gantry("produce", &login);

@@ -76,6 +76,7 @@ impl Runner {
             members: RemoteMembers::new(),
             responses: ProbeResults::default(),
             mounted: Secret::default(),
+            credentials: BTreeMap::new(),
             archive_secrets: BTreeMap::new(),
             running: BTreeMap::new(),
             supervisors: JoinSet::new(),
@@ -124,6 +125,8 @@ impl Runner {
         self.mount_archive_secrets()?;
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
+        let written = self.write_credentials();
+        self.note_error(written);
         self.open_sockets(calls);
         self.open_console();
         Ok(())
@@ -151,6 +154,10 @@ impl Runner {
             Ok(sockets) => self.sockets = sockets,
             Err(why) => self.note(why),
         }
+
+        // A command may need its credentials before the first reconcile has ended.
+        let cluster = self.cluster();
+        self.sockets.iter().for_each(|socket| socket.publish(cluster.clone()));
     }
 }
 

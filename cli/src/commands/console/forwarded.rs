@@ -8,6 +8,7 @@ use console::Shutdown;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::Api;
 use manifest::cluster::Stateless;
+use planner::access::users::ADMINISTRATOR;
 use planner::labels::COMPONENT;
 use planner::names::{CONSOLE_LOGIN, CONSOLE_PASSWORD};
 use planner::observed::ObservedPod;
@@ -16,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::kubernetes::forward::describe_error;
-use crate::kubernetes::{Kubernetes, cluster_selector};
+use crate::kubernetes::{Kubernetes, administrator, cluster_selector};
 use crate::output;
 
 /// Further connections wait to be accepted. A browser opens six.
@@ -24,13 +25,21 @@ const MAX_CONNECTIONS: usize = 64;
 
 /// Prints the link and forwards until Ctrl-C or SIGTERM.
 pub async fn serve(kubernetes: Kubernetes, name: &str, address: SocketAddr) -> anyhow::Result<()> {
+    let cluster = kubernetes.require_cluster(name).await?;
     anyhow::ensure!(
-        kubernetes.require_cluster(name).await?["spec"]["console"]["enabled"] == true,
+        cluster["spec"]["console"]["enabled"] == true,
         "cluster {name} has no console; set spec.console.enabled to true, or run one here: gantry console --cluster {name} -n {}",
         kubernetes.namespace
     );
     let password = password(&kubernetes, &ready_pod(&kubernetes, name).await?).await;
     let key = password.map(|password| format!("?key={}", console::ticket(&password, SystemTime::now())));
+    if let Some(secret) = administrator::secret_name(&cluster).filter(|_| key.is_none()) {
+        output::note(&format!(
+            "Log in as {}. Its password: kubectl get secret {secret} -n {} -o jsonpath='{{.data.password}}' | base64 -d",
+            ADMINISTRATOR.name, kubernetes.namespace
+        ));
+    }
+
     let listener = TcpListener::bind(address)
         .await
         .with_context(|| format!("listen on {address} (--listen names another address)"))?;

@@ -7,13 +7,15 @@ use local::exposure::{Exposure, Host, MappedPorts, parse_ip};
 use local::{Addresses, variables};
 use serde_json::{Value, json};
 
+use crate::exit::{CANNOT_START, Failure};
+
 /// An address for documentation. The route to it is the default route; nothing is sent to it.
 const ANY_REMOTE_ADDRESS: &str = "192.0.2.1:9";
 
 #[derive(Args)]
 #[group(skip)]
 pub struct Arguments {
-    /// The IP address to listen on; 0.0.0.0 is all. Anyone who can reach it can use a cluster without access control
+    /// The IP address to listen on; 0.0.0.0 is all. The built-in quickstart listens only on loopback
     #[arg(long, value_name = "ADDRESS", env = variables::BIND, hide_env_values = true, default_value = "127.0.0.1", value_parser = parse_bind)]
     bind: IpAddr,
     /// The host name or IP address that clients are told to connect to [default: the address of --bind, or this machine's]
@@ -37,6 +39,22 @@ impl Arguments {
             host: self.advertise.clone().unwrap_or(own.into()),
             mapped_ports: self.mapped_ports.clone().unwrap_or_default(),
         })
+    }
+
+    /// Checks that the built-in quickstart, which has no access control, is out of reach of other machines.
+    pub fn check_for_quickstart(&self) -> anyhow::Result<()> {
+        let is_in_image =
+            std::env::var_os(variables::IN_DEVELOPMENT_IMAGE).is_some_and(|value| value == "true");
+        if self.bind.is_loopback() || is_in_image {
+            return Ok(());
+        }
+
+        let text = format!(
+            "--bind {}: the built-in quickstart has no access control, so it listens only on loopback; run a \
+             manifest instead, as in gantry up FILE --bind {0}",
+            self.bind
+        );
+        Err(Failure::with_status(CANNOT_START, text))
     }
 
     /// Returns a warning if clients are sent to an address on which nothing listens, unless a tunnel forwards it.

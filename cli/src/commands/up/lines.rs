@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use local::{Addresses, ArchiveSummary, Cluster, Event, Ready};
 use manifest::cluster::status::ArchiveRole;
-use manifest::cluster::{ClientAuth, TlsMode};
 use manifest::{Effective, Validated};
-use planner::names::INTERNAL;
+use planner::access::users::{ADMINISTRATOR, APPLICATION, PASSWORD};
 use serde_json::{Value, json};
 
 use super::addresses;
@@ -26,8 +25,9 @@ pub struct Summary {
     /// The name servers for commands on this machine.
     name_server: String,
     authority: Option<PathBuf>,
-    /// The TLS and credential flags that commands need to connect.
-    login: String,
+    /// The directories with the credentials of the generated users.
+    application: Option<PathBuf>,
+    administrator: Option<PathBuf>,
     addresses: Box<Addresses>,
     data: PathBuf,
     persistent: bool,
@@ -49,7 +49,8 @@ impl Summary {
         let effective = manifest::resolve(manifest);
         Summary {
             authority: cluster.authority(),
-            login: login(cluster, manifest),
+            application: cluster.credentials(APPLICATION),
+            administrator: cluster.credentials(ADMINISTRATOR),
             cluster_name: effective.cluster_name.clone(),
             name_server: cluster.name_server_address(),
             addresses: Box::new(cluster.addresses()),
@@ -66,12 +67,7 @@ impl Summary {
         let default = std::env::var("NAMESRV_ADDR");
         let is_default = self.name_server == default.as_deref().unwrap_or("127.0.0.1:9876");
         let address = if is_default { String::new() } else { format!(" -n '{}'", self.name_server) };
-        let address = address + &self.login;
-        let authority = self
-            .authority
-            .as_ref()
-            .map(|file| format!("\nCA certificate for TLS clients: {}", file.display()));
-        let authority = authority.unwrap_or_default();
+        let access = self.access();
         let create = if self.topics_are_created {
             String::new()
         } else {
@@ -106,12 +102,28 @@ impl Summary {
         };
         let next = standby.map_or(next, |archive| standby_advice(archive, &address));
         format!(
-            "\nCluster {} {state}. {}{authority}\nData and logs: {}{persistent}{archive}\n\n{next}\n\n\
+            "\nCluster {} {state}. {}{access}\nData and logs: {}{persistent}{archive}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             addresses::text(&self.addresses),
             self.data.display(),
         )
+    }
+
+    /// Says where certificates and passwords are. Each line begins with a line break.
+    fn access(&self) -> String {
+        let mut text = String::new();
+        if let Some(file) = &self.authority {
+            text += &format!("\nCA certificate for TLS clients: {}", file.display());
+        }
+        if let Some(dir) = &self.application {
+            text += &format!("\nCredentials for applications: {0}  (in a shell: . {0}/env)", dir.display());
+        }
+        if let Some(dir) = &self.administrator {
+            let file = dir.join(PASSWORD);
+            text += &format!("\nPassword of {}, for the console: {}", ADMINISTRATOR.name, file.display());
+        }
+        text
     }
 }
 
@@ -127,25 +139,6 @@ fn standby_advice(archive: &ArchiveSummary, flags: &str) -> String {
         "To switch over, set spec.archive.primary to this site in the manifests of both sites.".to_owned()
     };
     format!("The archive belongs to another cluster, so this one serves no clients.\n{next}")
-}
-
-fn login(cluster: &Cluster, manifest: &Validated) -> String {
-    let spec = &manifest.cluster().spec;
-    let mut flags = String::new();
-    if spec
-        .listeners
-        .iter()
-        .any(|listener| listener.name == INTERNAL && listener.tls.mode != TlsMode::Disabled)
-    {
-        flags += &format!(" --ca {}", cluster.authority().unwrap_or("FILE".into()).display());
-        if spec.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required) {
-            flags += " --cert FILE --cert-key FILE";
-        }
-    }
-    if spec.acl.enabled {
-        flags += " --user NAME --secret-file FILE";
-    }
-    flags
 }
 
 impl Line {
@@ -210,6 +203,12 @@ impl Line {
                 }
                 if let Some(file) = &summary.authority {
                     line["ca"] = json!(file);
+                }
+                if let Some(dir) = &summary.application {
+                    line["credentials"] = json!(dir);
+                }
+                if let Some(dir) = &summary.administrator {
+                    line["admin_credentials"] = json!(dir);
                 }
                 line
             }

@@ -22,6 +22,8 @@ fn bench_cleans_up_a_secured_cluster_however_it_ends() {
         let mut command = gantry();
         command.args(line.split(' ')).args(["-n", &place.name_server(), "--ca", &ca]);
         command.current_dir(place.file().parent().unwrap());
+        // Like a command on another machine, it does not find the credentials through the control socket.
+        command.env("TMPDIR", place.data());
         command
     };
     let admin = |line: &str| anonymous(&format!("{line} --user admin --secret-file admin/password"));

@@ -108,7 +108,10 @@ fn every_listener_requires_tls_if_the_manifest_does() {
     let ca = up.event("cluster_ready")["ca"].as_str().unwrap().to_owned();
     for port in [9876, 9866, 9856].map(|port| port + place.offset) {
         run(&format!("topic list -n 127.0.0.1:{port} --ca {ca}")).unwrap();
-        run(&format!("topic list -n 127.0.0.1:{port}")).unwrap_err();
+        // With another temporary directory, the command does not find the cluster's certificates.
+        let mut plain = crate::fixture::gantry();
+        plain.args(["topic", "list", "-n", &format!("127.0.0.1:{port}")]).env("TMPDIR", place.data());
+        assert!(!plain.output().unwrap().status.success());
     }
     run(&format!("advertise 127.0.0.1 -n {}", place.name_server())).unwrap();
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));

@@ -22,6 +22,7 @@ pub fn form(login: &Login, fields: &Fields, error: Option<&Text>) -> Markup {
                 }
                 Login::Users => {
                     p.muted { (t!("Use your RocketMQ account. Its permissions apply here too.", "请使用 RocketMQ 账号登录，该账号的权限在此同样生效。")) }
+                    p.muted { (t!("If the administrator was generated, its name is gantry-admin. Its password is in the Secret NAME-admin, where NAME is the cluster's name, or in the file that gantry up printed.", "如果管理员账号是自动生成的，其用户名为 gantry-admin，密码保存在 Secret NAME-admin（NAME 为集群名称）或 gantry up 输出的文件中。")) }
                     label { (t!("User", "用户名")) input name="user" value=(fields.verbatim("user")) required autofocus autocomplete="username"; }
                     label { (t!("Password", "密码")) input type="password" name="password" required autocomplete="current-password"; }
                 }

@@ -8,7 +8,7 @@ use access::{Decision, Mode, Policy, QuotaPolicy};
 use protocol::bodies::acl::Quotas;
 use protocol::signature::{Credentials, Secret};
 use settings::Binding;
-use settings::access::{self as key, quotas};
+use settings::access::{self as key, applications, quotas};
 
 use crate::config::{self, Reader};
 use crate::files::read_text;
@@ -111,6 +111,7 @@ impl Settings {
 
     fn load_mode(&self, policy: &mut Policy) -> Result<(), String> {
         let (mut desired, mut quotas) = ((policy.mode, policy.default), policy.quotas);
+        let mut applications = None;
         if let Some(path) = &self.file {
             let problem = |reason: &dyn std::fmt::Display| format!("aclFile={}: {reason}", path.display());
             let text = read_text(path, MAX_FILE_SIZE).map_err(|e| problem(&e))?;
@@ -120,6 +121,7 @@ impl Settings {
                 let mut read = Reader::new(&pairs);
                 desired = read_live(&mut read, self.mode, self.default);
                 quotas = read_quotas(&mut read);
+                applications = Some(Applications::read(&mut read, path));
                 read.finish().map_err(|e| problem(&e))?;
             }
         }
@@ -130,6 +132,28 @@ impl Settings {
             ));
         }
         ((policy.mode, policy.default), policy.quotas) = (desired, quotas);
+        applications.map_or(Ok(()), |applications| applications.load(policy))
+    }
+}
+
+/// The settings for applications in `aclFile`.
+struct Applications {
+    user_file: Option<PathBuf>,
+    hint: Option<String>,
+}
+
+impl Applications {
+    fn read(read: &mut Reader<'_>, acl_file: &Path) -> Applications {
+        let user_file: Option<PathBuf> = applications::applicationUserFile.read(read);
+        Applications {
+            user_file: user_file.map(|file| acl_file.with_file_name("").join(file)),
+            hint: applications::credentialsHint.read(read),
+        }
+    }
+
+    fn load(self, policy: &mut Policy) -> Result<(), String> {
+        policy.credentials_hint = self.hint;
+        policy.application_users = read_users("applicationUserFile", self.user_file.as_deref())?;
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::kubernetes::{Object, Resources, Scheduling};
+use super::listeners::TlsMode;
 use super::schema;
 
 /// Servers that translate another protocol into requests to brokers.
@@ -73,6 +74,18 @@ pub struct FrontendService {
     /// Annotations of the Service. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
+    /// TLS settings of the Service's ports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<ServiceTls>,
+}
+
+/// Encryption of the connections to a proxy or a gateway.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ServiceTls {
+    /// Whether clients may or must use TLS. Without it, they must if the Service is reachable from outside Kubernetes, or
+    /// if the listener `internal` requires TLS. Live.
+    pub mode: TlsMode,
 }
 
 /// The type of a service.

@@ -172,7 +172,8 @@ pub struct Acl {
     /// Whether unauthorized requests are rejected (`Enforce`), or logged, counted and served (`Report`). Default:
     /// `Enforce`. Live.
     pub enforcement: Enforcement,
-    /// The Secret with `username` and `password` of the super user; required when enabled. Live.
+    /// The Secret with `username` and `password` of the super user. Without it, the operator generates the Secrets
+    /// `NAME-admin` and `NAME-app`. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub super_user_secret_ref: Option<SecretRef>,
     /// The decision for topics and consumer groups that no policy matches. Default: `Deny`. Live.

@@ -5,12 +5,14 @@
 //! | `modes.rs` | the next security modes |
 //! | `issuers.rs`, `chain.rs` | the sources of certificates, and when certificates and CAs are replaced |
 //! | `users.rs` | the super user and the inner user |
+//! | `generated.rs` | the Secrets of the generated users, and when servers get their passwords |
 //! | `delivery.rs` | whether members have loaded a revision |
 
 use manifest::cluster::TlsMode;
 use serde_json::{Value, json};
 
 use super::{differences, ensure};
+use crate::access::users::{ADMINISTRATOR, APPLICATION};
 use crate::access::{
     Chain, Entry, Keys, MEMBER, Record, SERVER, SUPER_USERS, SecretWrite, SecurityModes, text,
 };
@@ -29,6 +31,7 @@ pub(crate) use modes::wanted;
 
 mod chain;
 mod delivery;
+mod generated;
 mod issuers;
 mod modes;
 mod users;
@@ -61,6 +64,8 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
         deliver(desired, &mut next, &mut decision);
         format!("Secret {name} is at revision {}", next.revision)
     };
+    let mut credentials = generated::secrets(desired, topology);
+    decision.waiting.append(&mut credentials.waiting);
     decision.waiting.extend(progress(desired, &next, &decision));
 
     let event = match observed {
@@ -76,13 +81,22 @@ pub(crate) fn decide(desired: &Desired, topology: &Topology) -> Decision {
         decision.objects.push(object);
     }
 
+    // These come last, so that a failing write of a client's Secret never delays a certificate.
+    decision.objects.append(&mut credentials.objects);
+    decision.steps.append(&mut credentials.steps);
     decision
 }
 
 /// Whether this module manages the object. A CA is retained while TLS is off, because clients still trust it.
 pub(super) fn owns(desired: &Desired, reference: &ObjectRef) -> bool {
     let names = &desired.names;
-    let owned = [names.access_secret(), names.authority(), names.members_authority()];
+    let owned = [
+        names.access_secret(),
+        names.authority(),
+        names.members_authority(),
+        ADMINISTRATOR.secret(&names.cluster),
+        APPLICATION.secret(&names.cluster),
+    ];
     reference.kind == Kind::Secret && owned.contains(&reference.name)
 }
 
@@ -97,11 +111,12 @@ fn contents(
     let mut entries = Vec::new();
     entries.extend(users::inner_user(desired, &mut next, decision));
     entries.extend(users::super_user(desired, &mut next, decision));
+    entries.extend(generated::copy(desired, APPLICATION, &mut next.application_user, decision));
 
     let tls = desired.spec().tls.as_ref();
     let server_origin = tls.and_then(|tls| issuers::server_origin(desired, topology, tls, decision));
     let settled = delivery::is_settled(desired, before);
-    let wanted = modes::wanted(desired.spec());
+    let wanted = modes::wanted(desired);
     let needs_members = wanted.internal.max(before.modes.internal) != TlsMode::Disabled;
     let member_origin = needs_members.then(|| issuers::member_origin(desired, decision)).flatten();
 
@@ -143,6 +158,7 @@ fn without_deleted_keys(mut record: Record, observed: Option<&ObservedObject>) -
     record.server.take_if(|_| is_broken(SERVER));
     record.member.take_if(|_| is_broken(MEMBER) || is_missing(MEMBER.authorities));
     record.super_user.take_if(|_| is_missing(SUPER_USERS));
+    record.application_user.take_if(|_| is_missing(APPLICATION.key));
     record
 }
 
@@ -159,7 +175,9 @@ fn revise(desired: &Desired, before: &Record, next: &mut Record) {
     };
     let affects_no_member = delivery::servers(desired).next().is_none()
         || (is_open(before) && is_open(next) && !before.switching);
-    let switches = next.modes != before.modes || next.super_user != before.super_user;
+    let switches = next.modes != before.modes
+        || next.super_user != before.super_user
+        || next.application_user != before.application_user;
     next.revision = desired.now.as_second().max(before.revision.saturating_add(1));
     next.delivered = affects_no_member.then_some(0);
     next.switching = !affects_no_member && (before.switching || switches);
@@ -189,7 +207,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
 /// Returns what a change of modes, users or CA is waiting for, unless it is already blocked on an administrator.
 fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<Waiting> {
     let rotates = [&record.server, &record.member].into_iter().flatten().any(|chain| chain.trusts_former);
-    let in_progress = record.switching || rotates || record.modes != modes::wanted(desired.spec());
+    let in_progress = record.switching || rotates || record.modes != modes::wanted(desired);
     (in_progress && decision.waiting.is_empty()).then(|| {
         let name = desired.names.access_secret();
         let message = format!("servers load TLS and access control from Secret {name}, step by step");

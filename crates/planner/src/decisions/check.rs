@@ -1,9 +1,12 @@
 //! Manifest checks that need the observed state. `manifest::validate` does the static checks.
 
-use manifest::cluster::StorageType;
+use manifest::cluster::{FrontendPort, StorageType};
 use manifest::features;
-use manifest::versions::{ALLOWED_JUMPS, can_jump, request_problem, rollback_problem, runs_too_old};
+use manifest::versions::{
+    ALLOWED_JUMPS, can_jump, is_later, request_problem, rollback_problem, runs_too_old,
+};
 
+use crate::access::users::{ADMINISTRATOR, APPLICATION, GeneratedUser};
 use crate::decisions::volumes::{self, for_controller_storage};
 use crate::desired::Desired;
 use crate::labels::{ADOPT, CLUSTER_UID};
@@ -26,6 +29,8 @@ pub(crate) fn check(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting
 
     let mut problems = Vec::from_iter(version_jump(desired));
     problems.extend(rollback_without_feature(desired, members));
+    problems.extend(rollback_without_application_user(desired));
+    problems.extend(unsupported_port_modes(desired));
     let for_version = desired.validated.problems_with_version(&desired.effective.version);
     let invalid = desired.validated.problems_on_kubernetes().iter().chain(&for_version);
     problems.extend(invalid.map(|problem| Waiting::blocked(problem.reason.into(), problem.to_string())));
@@ -87,6 +92,39 @@ fn rollback_without_feature(desired: &Desired, members: &ObservedMembers) -> Opt
         WaitReason::UnsupportedVersionJump,
         format!("spec.version: \"{to}\" cannot follow {from}: {problem}"),
     ))
+}
+
+/// Rejects a rollback that would lock out the applications which use the generated user.
+fn rollback_without_application_user(desired: &Desired) -> Option<Waiting> {
+    let to = &desired.effective.version;
+    let has_user = desired.access.as_ref().is_some_and(|record| record.application_user.is_some());
+    let is_unsupported = is_later(GeneratedUser::APPLICATION_SINCE, to);
+
+    (has_user && is_unsupported && desired.spec().acl.is_enforced()).then(|| {
+        let text = format!(
+            "spec.version: \"{to}\" has no user {}, so its applications would be locked out; first give them their \
+             own users, set spec.acl.superUserSecretRef to the Secret {}, and delete the Secret {}",
+            APPLICATION.name,
+            ADMINISTRATOR.secret(&desired.names.cluster),
+            APPLICATION.secret(&desired.names.cluster),
+        );
+        Waiting::blocked(WaitReason::UnsupportedVersionJump, text)
+    })
+}
+
+/// Rejects a TLS mode that the proxies or gateways of this version would ignore.
+fn unsupported_port_modes(desired: &Desired) -> Vec<Waiting> {
+    let is_ignored = |port: &FrontendPort| {
+        port.named_mode.is_some() && port.mode(desired.spec(), &desired.effective.version).is_none()
+    };
+    let problem = |port: FrontendPort| {
+        let since = FrontendPort::SINCE;
+        let text =
+            format!("{}.tls: needs spec.tls, and spec.version {since} or later; remove it", port.field);
+        Waiting::blocked(WaitReason::UnsupportedVersionJump, text)
+    };
+
+    desired.spec().frontend_ports().into_iter().filter(is_ignored).map(problem).collect()
 }
 
 fn unknown_groups(desired: &Desired, members: &ObservedMembers) -> Vec<Waiting> {

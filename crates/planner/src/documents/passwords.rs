@@ -10,10 +10,8 @@ use manifest::units::parse_duration;
 
 use super::{Comparison, Password, Reason, SecretChange, age};
 use crate::Timestamp;
+use crate::access::users::{self, PASSWORD, PREVIOUS_PASSWORD, USERNAME};
 
-const USERNAME: &str = "username";
-const PASSWORD: &str = "password";
-const PREVIOUS: &str = "previousPassword";
 const ROTATED_AT: &str = "rotatedAt";
 /// Secret key for the value of the rotate annotation that requested this password.
 const ROTATED_FOR: &str = "rotatedFor";
@@ -133,7 +131,7 @@ fn cluster(comparison: &Comparison<'_>) -> String {
 fn stored(secret: &SecretData, now: Timestamp) -> Option<History> {
     Some(History {
         current: secret.get(PASSWORD).filter(|password| !password.is_empty())?.clone(),
-        previous: secret.get(PREVIOUS).cloned(),
+        previous: secret.get(PREVIOUS_PASSWORD).cloned(),
         rotated_at: secret.get(ROTATED_AT).and_then(|time| time.parse().ok()).unwrap_or(now),
     })
 }
@@ -155,22 +153,11 @@ fn adopted(comparison: &Comparison<'_>, overlap: Duration) -> Option<History> {
 }
 
 fn credentials(comparison: &Comparison<'_>, history: &History, rotated_for: Option<&String>) -> SecretData {
-    let mut data = comparison.input.cluster.client_config.clone();
-    let properties = [
-        ("namesrvAddr", data.get("namesrvAddr")),
-        ("accessKey", Some(&comparison.entity.name)),
-        ("secretKey", Some(&history.current)),
-    ];
-    let properties = properties
-        .into_iter()
-        .filter_map(|(key, value)| Some((key.to_owned(), value?.replace('\\', "\\\\"))))
-        .collect();
+    let client_config = &comparison.input.cluster.client_config;
+    let mut data = users::credentials(client_config, &comparison.entity.name, &history.current);
 
     let own = [
-        (USERNAME, Some(comparison.entity.name.clone())),
-        (PASSWORD, Some(history.current.clone())),
-        ("client.properties", Some(crate::properties::text(&properties))),
-        (PREVIOUS, history.previous.clone()),
+        (PREVIOUS_PASSWORD, history.previous.clone()),
         (ROTATED_AT, Some(history.rotated_at.to_string())),
         (ROTATED_FOR, rotated_for.cloned()),
         (WRITTEN_FOR, Some(cluster(comparison))),

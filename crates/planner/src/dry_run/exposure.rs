@@ -1,17 +1,18 @@
-//! Warns about ports that are reachable from outside Kubernetes without TLS or access control.
+//! Warns about ports that are reachable from outside Kubernetes without TLS or access control. From version 1.0, only a
+//! value that the manifest names causes that.
 
-use manifest::cluster::{ClusterSpec, ListenerType, ServiceType, TlsMode};
+use manifest::cluster::{ClusterSpec, FrontendPort, ListenerType, TlsMode};
 
 use crate::names::INTERNAL;
 
-pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
+pub(super) fn warnings(spec: &ClusterSpec, version: &str) -> Vec<String> {
     let mut warnings = Vec::new();
-    let mut check = |what: String, listener: &str| {
+    let mut check = |what: String, mode: Option<TlsMode>, field: String| {
         let mut warn = |text: &str| {
             warnings.push(format!("warning: {what} is reachable from outside Kubernetes {text}"))
         };
-        if !spec.listeners.iter().any(|other| other.name == listener && other.tls.mode == TlsMode::Required) {
-            warn(&format!("in plain text; set spec.tls, and spec.listeners[{listener}].tls.mode: Required"));
+        if mode != Some(TlsMode::Required) {
+            warn(&format!("in plain text; set spec.tls, and {field}.tls.mode: Required"));
         }
         if !spec.acl.is_enforced() {
             warn("without access control; set spec.acl.enabled, with enforcement: Enforce");
@@ -21,17 +22,19 @@ pub(super) fn warnings(spec: &ClusterSpec) -> Vec<String> {
     for listener in &spec.listeners {
         if !matches!(listener.kind, ListenerType::PodIP | ListenerType::PodService | ListenerType::NodeLocal)
         {
-            check(format!("listener {} ({:?})", listener.name, listener.kind), &listener.name);
+            let what = format!("listener {} ({:?})", listener.name, listener.kind);
+            check(what, Some(listener.tls.mode), format!("spec.listeners[{}]", listener.name));
         }
     }
-    for (name, frontend) in [("proxy", &spec.proxy.frontend), ("gateway", &spec.gateway)] {
-        if frontend.enabled && frontend.service.kind != ServiceType::ClusterIP {
-            check(format!("the {name} ({:?})", frontend.service.kind), INTERNAL);
+
+    let internal = spec.listeners.iter().find(|listener| listener.name == INTERNAL);
+    for port in spec.frontend_ports().into_iter().filter(FrontendPort::is_external) {
+        let name = if port.name == FrontendPort::REMOTING { "proxy's remoting port" } else { port.name };
+        let what = format!("the {name} ({:?})", port.service);
+        match port.mode(spec, version) {
+            Some(mode) => check(what, Some(mode), port.field.to_owned()),
+            None => check(what, internal.map(|it| it.tls.mode), format!("spec.listeners[{INTERNAL}]")),
         }
-    }
-    let remoting = spec.proxy.remoting();
-    if spec.proxy.enabled && remoting.enabled && remoting.service.kind != ServiceType::ClusterIP {
-        check(format!("the proxy's remoting port ({:?})", remoting.service.kind), INTERNAL);
     }
 
     if let Some(host) = spec.console.hosts.first().filter(|_| spec.console.enabled) {
@@ -72,7 +75,7 @@ mod tests {
                 "listeners": [{ "name": INTERNAL, "type": listener, "port": 10911, "tls": { "mode": tls } }],
                 "acl": { "enabled": true, "enforcement": enforcement },
             });
-            let text = warnings(&serde_json::from_value(spec).unwrap()).join("\n");
+            let text = warnings(&serde_json::from_value(spec).unwrap(), "0.3.0").join("\n");
             assert_eq!(
                 ["set spec.tls", "set spec.acl"].map(|remedy| text.matches(remedy).count()),
                 expected,

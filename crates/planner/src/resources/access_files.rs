@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
 use serde_json::{Value, json};
 
+use crate::access::users::APPLICATION;
 use crate::access::{
-    CONSOLE_TLS, INNER_USERS, Keys, MEMBER, MOUNT_PATH, Record, SERVER, SUPER_USERS, SecurityModes, VOLUME,
-    mode_name, tls_file,
+    ACL_FILE, CONSOLE_TLS, CREDENTIALS_HINT, INNER_USERS, Keys, MEMBER, MOUNT_PATH, Record, SERVER,
+    SUPER_USERS, SecurityModes, VOLUME, mode_name, tls_file,
 };
 use crate::desired::Desired;
 use crate::names::INTERNAL;
@@ -17,7 +18,6 @@ use crate::properties;
 pub(super) const MOUNT: (&str, &str) = (VOLUME, MOUNT_PATH);
 /// Proxies and gateways share the TLS settings of this name.
 pub(super) const FRONTENDS: &str = "proxy";
-const ACL: &str = "acl.properties";
 
 /// Returns the pod volume. Every cluster mounts it, so enabling TLS or access control needs no restart. It is not
 /// optional, because a member without it would be unprotected.
@@ -40,7 +40,7 @@ pub(super) fn console_volume(desired: &Desired, with_super_user: bool) -> Value 
 pub(super) fn settings(component: &str) -> [(String, String); 4] {
     let tls = tls_file(component);
     [
-        ("aclFile", ACL),
+        ("aclFile", ACL_FILE),
         ("innerUserFile", INNER_USERS),
         ("superUserFile", SUPER_USERS),
         ("tls.config.file", &tls),
@@ -52,7 +52,27 @@ pub(super) fn settings(component: &str) -> [(String, String); 4] {
 pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, String> {
     let of_tls = ["broker", "controller", "namesrv", FRONTENDS]
         .map(|component| (tls_file(component), tls(desired, record, component)));
-    of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.modes))]).collect()
+    of_tls
+        .into_iter()
+        .chain([(ACL_FILE.to_owned(), acl(&record.modes) + &applications(desired, record))])
+        .collect()
+}
+
+/// Returns the settings for the application user, if there is one.
+fn applications(desired: &Desired, record: &Record) -> String {
+    let mut settings = BTreeMap::new();
+    if record.application_user.is_some() {
+        properties::put(&mut settings, "applicationUserFile", APPLICATION.key);
+
+        // `gantry up` adds its own hint, with a path.
+        if !desired.observed.is_local {
+            let secret = APPLICATION.secret(&desired.names.cluster);
+            let namespace = &desired.names.namespace;
+            let hint = format!("The credentials are in the Secret {secret} in namespace {namespace}.");
+            properties::put(&mut settings, CREDENTIALS_HINT, hint);
+        }
+    }
+    properties::text(&settings)
 }
 
 fn acl(security: &SecurityModes) -> String {
@@ -86,7 +106,7 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
         put("internal.trustCertPath", authorities);
     }
 
-    if record.server.is_none() && security.listeners.is_empty() {
+    if record.server.is_none() && security.listeners.is_empty() && security.ports.is_empty() {
         return properties::text(&settings);
     }
 
@@ -99,15 +119,25 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
         put("server.trustCertPath", SERVER.authorities);
     }
 
-    let others =
-        desired.spec().listeners.iter().map(|listener| &listener.name).filter(|name| *name != INTERNAL);
-    let modes: Vec<String> =
-        others.map(|name| format!("{name}={}", mode_name(security.mode(name)))).collect();
-    if component == "namesrv" && !modes.is_empty() {
+    let modes = port_modes(desired, security, component);
+    if !modes.is_empty() {
         put("server.listenerModes", &modes.join(","));
     }
 
     properties::text(&settings)
+}
+
+/// Returns the TLS modes of a component's named ports, each as `name=mode`.
+fn port_modes(desired: &Desired, security: &SecurityModes, component: &str) -> Vec<String> {
+    let entry = |name: &str, mode| format!("{name}={}", mode_name(mode));
+    match component {
+        "namesrv" => {
+            let names = desired.spec().listeners.iter().map(|listener| &listener.name);
+            names.filter(|name| *name != INTERNAL).map(|name| entry(name, security.mode(name))).collect()
+        }
+        FRONTENDS => security.ports.iter().map(|(name, mode)| entry(name, *mode)).collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// Returns the TLS mode of a component's main port.

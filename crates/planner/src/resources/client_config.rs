@@ -13,9 +13,14 @@ use crate::resources::child::object;
 use crate::running::members::child;
 use crate::topology::Topology;
 
-/// Builds the ConfigMap. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
-/// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.
 pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
+    let name = desired.names.client_config();
+    object(desired, Part::Cluster, Kind::ConfigMap, &name, json!({ "data": data(desired, topology) }))
+}
+
+/// Returns the ConfigMap's entries. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
+/// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.
+pub(crate) fn data(desired: &Desired, topology: &Topology) -> BTreeMap<String, String> {
     let found = endpoints::endpoints(desired, topology.name_servers.listed);
     let mut data = BTreeMap::from([("clusterName".to_owned(), desired.effective.cluster_name.clone())]);
     let mut put = |key: &str, value: Option<String>| {
@@ -34,8 +39,7 @@ pub(super) fn build(desired: &Desired, topology: &Topology) -> Object {
         put(&format!("namesrvAddr.{listener}"), Some(addresses.join(";")));
     }
 
-    let name = desired.names.client_config();
-    object(desired, Part::Cluster, Kind::ConfigMap, &name, json!({ "data": data }))
+    data
 }
 
 /// Returns the CA bundle. A dry run cannot read the Secret, so it keeps the published value.

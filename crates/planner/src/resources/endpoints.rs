@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use manifest::cluster::status::Endpoints;
-use manifest::cluster::{Listener, ListenerType, Stateless, TlsMode};
+use manifest::cluster::{Listener, ListenerType, Stateless};
 
 use super::addresses::{Address, Missing, Vars, balancer_host, cluster_ip, fill, node_port};
 use super::remoting_port;
@@ -23,7 +23,7 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
     };
     let ips: Vec<String> = (0..listed).filter_map(address).collect();
 
-    let needs_tls = desired.internal().is_some_and(|listener| listener.tls.mode == TlsMode::Required);
+    let needs_tls = desired.gateway_requires_tls();
     let gateway = |[plain, tls]: [ports::Port; 2]| {
         endpoint(desired, Stateless::Gateway, if needs_tls { tls } else { plain })
     };

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use manifest::cluster::{Stateless, StatelessSpec};
+use manifest::cluster::{ServiceType, Stateless, StatelessSpec};
 use serde_json::json;
 
 use super::access_files;
 use super::container::{self, Container};
 use super::static_config::{config_map, logging};
+use crate::access::PLAIN_PASSWORDS;
+use crate::access::users::APPLICATION;
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
 use crate::properties::{self, file_name, put};
@@ -63,11 +65,17 @@ pub(super) fn workload(
     }
 }
 
-/// Returns `spec.gateway.config` with the MQTT home group.
+/// Returns `spec.gateway.config` with the MQTT home group, and with the default for passwords without TLS.
 pub(super) fn gateway_config(desired: &Desired, topology: &Topology) -> BTreeMap<String, String> {
     let mut config = desired.spec().gateway.config.clone();
     if let Some(home) = topology.mqtt_home.filter(|_| desired.spec().gateway.enabled) {
         put(&mut config, mqtt_home::SETTING, manifest::group_name(desired.validated, home));
+    }
+
+    // MQTT and JMS clients use no TLS by default, and must be able to log in where Java clients can.
+    let is_internal = desired.spec().gateway.service.kind == ServiceType::ClusterIP;
+    if is_internal && desired.has_user(APPLICATION) {
+        config.entry(PLAIN_PASSWORDS.to_owned()).or_insert_with(|| "true".to_owned());
     }
     config
 }

@@ -358,6 +358,23 @@ fn no_field_of_tls_or_access_control_restarts_a_member() {
     }
 }
 
+/// The TLS settings of the proxy's and the gateway's ports.
+const PORT_TLS: [&str; 3] = ["proxy.service.tls", "proxy.remoting.service.tls", "gateway.service.tls"];
+
+#[test]
+fn tls_mode_of_a_port_changes_without_a_restart() {
+    let mut before = with_all_roles();
+    before["spec"]["version"] = json!("1.0.0");
+    before["spec"]["tls"] = json!({});
+
+    for path in PORT_TLS {
+        let mut changed = before.clone();
+        *at(&mut changed["spec"], path) = json!({ "mode": "Required" });
+
+        assert_eq!(effect(&load(&before).unwrap(), &load(&changed).unwrap()), Objects, "{path}");
+    }
+}
+
 /// Checks that the effect matches the change class in the field's description, which the documentation and
 /// `gantry plan` use.
 fn check_change_class(path: &str, value: &Value, effect: Effect) {
@@ -558,6 +575,7 @@ fn every_field_is_covered() {
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
+            || PORT_TLS.iter().any(|path| leaf.starts_with(path))
             // Zones require a second field to change as well. The golden files cover them.
             || leaf.ends_with("scheduling.zones")
             || leaf.ends_with("scheduling.minZones")

@@ -31,6 +31,19 @@ table! {
     aclEnable: Flag = false, Restart;
 }
 
+/// The settings for applications, which are read only from `aclFile`.
+pub mod applications {
+    use crate::table::table;
+
+    table! {
+        /// A file of users, as lines `name:secret`, that may send to and consume from every topic, and administer
+        /// nothing. The path is relative to the directory of `aclFile`.
+        applicationUserFile: Text = "", Live;
+        /// A sentence that is added to the error for a client without credentials, to say where they are.
+        credentialsHint: Text = "", Live;
+    }
+}
+
 /// The default quotas, which are read only from `aclFile`.
 pub mod quotas {
     use crate::table::table;

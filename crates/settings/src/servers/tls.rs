@@ -5,13 +5,21 @@ use crate::table::table;
 
 const MODES: &[&str] = &["disabled", "permissive", "enforcing"];
 
+/// The name of the proxy's gRPC port in `tls.server.listenerModes`.
+pub const PROXY_PORT: &str = "proxy";
+/// The name of its port for remoting clients.
+pub const REMOTING_PORT: &str = "remoting";
+/// The name of the gateway's ports.
+pub const GATEWAY_PORT: &str = "gateway";
+
 table! {
     /// A properties file with TLS settings, which override those from all other sources. It must exist at startup and
     /// is reread every second. Paths in it are relative to its directory.
     configFile as "tls.config.file": Text = "", Restart;
     /// Whether clients use TLS. `permissive` accepts TLS and plain connections on the same port.
     serverMode as "tls.server.mode": Choice(MODES) = "disabled", Live;
-    /// The modes of a name server's `listenerPorts`, as in `outside=enforcing,lab=disabled`. Default: `tls.server.mode`.
+    /// The modes of a name server's `listenerPorts`, as in `outside=enforcing,lab=disabled`, or of the ports
+    /// `proxy` (gRPC), `remoting` and `gateway`. Default: `tls.server.mode`.
     listenerModes as "tls.server.listenerModes": Text = "", Live;
     /// The server's certificate chain, leaf first. Required if clients may use TLS.
     serverCertPath as "tls.server.certPath": Text = "", Live;

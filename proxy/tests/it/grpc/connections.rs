@@ -69,6 +69,15 @@ async fn bad_requests_are_rejected_and_the_connection_stays_open() {
 
 #[tokio::test]
 async fn a_configured_certificate_replaces_the_self_signed_one_and_can_be_enforced() {
+    assert_enforced_by("tls.server.mode=enforcing").await;
+}
+
+#[tokio::test]
+async fn tls_can_be_enforced_for_the_grpc_port_alone() {
+    assert_enforced_by("tls.server.mode=permissive\ntls.server.listenerModes=proxy=enforcing").await;
+}
+
+async fn assert_enforced_by(modes: &str) {
     let (dir, authority) = (tempfile::tempdir().unwrap(), tls::testing::Authority::new("test"));
     let (file, issued) = (dir.path().join("tls.properties"), authority.issue(&["localhost"]));
     std::fs::write(&file, "").unwrap();
@@ -79,8 +88,7 @@ async fn a_configured_certificate_replaces_the_self_signed_one_and_can_be_enforc
     w.sync().await;
     std::fs::write(dir.path().join("crt"), issued.certificate).unwrap();
     std::fs::write(dir.path().join("key"), issued.key).unwrap();
-    std::fs::write(file, "tls.server.mode=enforcing\ntls.server.certPath=crt\ntls.server.keyPath=key")
-        .unwrap();
+    std::fs::write(file, format!("{modes}\ntls.server.certPath=crt\ntls.server.keyPath=key")).unwrap();
     until(async || verifying.connect(&server).await.is_ok()).await;
     until(async || w.channel.start("Heartbeat", ()).await.is_err()).await;
     let plain = async { Channel::connect(&w.addr, "plain").await?.start("Heartbeat", ()).await };

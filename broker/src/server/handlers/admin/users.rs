@@ -1,10 +1,11 @@
 //! Admin requests for users and ACLs (request codes 3001 to 3010). See "Users and ACLs" in docs/internals/protocol.md.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Edit, Keyring, Principal, Privilege, StoredUser};
-use protocol::bodies::acl::{self, ENABLE, MASTER_ONLY, SUPER, UserInfo};
+use protocol::bodies::acl::{self, AclInfo, ENABLE, MASTER_ONLY, NORMAL, SUPER, UserInfo};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use protocol::json::JsonBody;
@@ -36,8 +37,11 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Han
     // Authenticate in every mode, or anyone could create a super user before ACLs are enforced.
     let caller_privilege = broker.access.enforce(auth::source(broker, peer), frame)?.account.privilege;
     let edit = Edit::read(frame)?;
-    if broker.access.authorizer.configured().contains(&edit.name) {
-        let remark = format!("User:{} comes from superUserFile or innerUserFile; change it there", edit.name);
+    if broker.access.authorizer.is_configured(&edit.name) {
+        let remark = format!(
+            "User:{} comes from superUserFile, innerUserFile or applicationUserFile; change it there, or in its Secret",
+            edit.name
+        );
         return Err(ResponseError::no_permission(remark));
     }
 
@@ -77,12 +81,12 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
     let is_super = identity.as_ref().is_ok_and(|identity| identity.account.privilege >= Privilege::Super);
     let keys = if is_super { broker.access.keys() } else { Keyring::default() };
 
-    let configured = broker.access.authorizer.configured();
     let info = |username: String| {
-        if !configured.contains(&username) {
+        if !broker.access.authorizer.is_configured(&username) {
             return broker.users.get(&username).map(|user| user.info(&keys));
         }
-        let user_type = Some(SUPER.to_owned());
+        let privilege = broker.access.authorizer.account(&username)?.privilege;
+        let user_type = Some(if privilege == Privilege::Normal { NORMAL } else { SUPER }.to_owned());
         let user_status = Some(ENABLE.to_owned());
         Some(UserInfo { username, user_type, user_status, ..UserInfo::default() })
     };
@@ -108,24 +112,37 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> HandlerResu
     }
 
     let filter = field(frame, "filter");
-    let names = broker.users.all().into_iter().map(|user| user.name).chain(configured.clone());
-    let names: std::collections::BTreeSet<_> = names.filter(|name| name.contains(&filter)).collect();
-    let found: Vec<_> = names.into_iter().filter_map(info).collect();
+    let names = names(broker).into_iter().filter(|name| name.contains(&filter));
+    let found: Vec<_> = names.filter_map(info).collect();
     audit(&found, "*");
     list_response(found)
 }
 
 /// Handles GET_ACL.
 pub fn acl(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
-    optional_response(acl::user_of(&field(frame, "subject")).and_then(|name| broker.users.get(name)?.acl("")))
+    optional_response(acl::user_of(&field(frame, "subject")).and_then(|name| acl_of(broker, name, "")))
 }
 
 /// Handles LIST_ACL.
 pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> HandlerResult {
     let subject = field(frame, "subjectFilter");
     let resource = field(frame, "resourceFilter");
-    let all = broker.users.all().into_iter().filter_map(|user| user.acl(&resource));
+    let all = names(broker).into_iter().filter_map(|name| acl_of(broker, &name, &resource));
     list_response(all.filter(|acl| acl.subject.contains(&subject)).collect())
+}
+
+/// Returns the names of the stored users and of those from credential files.
+fn names(broker: &Broker) -> BTreeSet<String> {
+    let stored = broker.users.all().into_iter().map(|user| user.name);
+    stored.chain(broker.access.authorizer.configured()).collect()
+}
+
+/// Returns those of a user's ACL entries whose resource contains `filter`.
+fn acl_of(broker: &Broker, name: &str, filter: &str) -> Option<AclInfo> {
+    if broker.access.authorizer.is_configured(name) {
+        return broker.access.authorizer.account(name)?.acl(filter);
+    }
+    broker.users.get(name)?.acl(filter)
 }
 
 fn apply_edit(

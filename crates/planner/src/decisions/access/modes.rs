@@ -1,10 +1,11 @@
 //! Computes the next security modes on the way to those in the manifest. Members apply a change at different times, so
 //! each step must be compatible with the modes that some member may still have.
 
+use manifest::cluster::InternalTls;
 use manifest::cluster::TlsMode::{Disabled, Permissive, Required};
-use manifest::cluster::{ClusterSpec, InternalTls};
 
 use crate::access::SecurityModes;
+use crate::desired::Desired;
 use crate::names::INTERNAL;
 
 /// The conditions that the next step can rely on.
@@ -19,11 +20,13 @@ pub(super) struct Prerequisites {
 }
 
 /// Returns the modes that the manifest specifies.
-pub(crate) fn wanted(spec: &ClusterSpec) -> SecurityModes {
+pub(crate) fn wanted(desired: &Desired) -> SecurityModes {
+    let spec = desired.spec();
     let modes = spec.listeners.iter().map(|listener| (listener.name.clone(), listener.tls.mode));
     let tls = spec.tls.clone().unwrap_or_default();
     let mut security = SecurityModes {
         listeners: modes.filter(|(_, mode)| *mode != Disabled).collect(),
+        ports: desired.port_modes().map(|(name, mode)| (name.to_owned(), mode)).collect(),
         client_auth: tls.client_auth,
         internal: Disabled,
         acl: spec.acl.enabled.then_some(spec.acl.enforcement),

@@ -4,8 +4,9 @@
 
 use serde_json::json;
 
-use super::{Decision, lacks, secret, source, unusable};
-use crate::access::{Entry, INNER_USERS, Record, SUPER_USERS, text};
+use super::{Decision, generated, lacks, secret, source, unusable};
+use crate::access::users::ADMINISTRATOR;
+use crate::access::{Entry, INNER_USERS, Record, text};
 use crate::desired::Desired;
 use crate::labels::{DESIRED_STATE_HASH, INSTANCE, Part, VERSION};
 use crate::object::Kind;
@@ -15,10 +16,7 @@ use crate::resources::child;
 pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut Decision) -> Option<Entry> {
     const FIELD: &str = "spec.acl.superUserSecretRef";
     let Some(name) = desired.spec().acl.super_user_secret_ref.as_ref().map(|secret| &secret.name) else {
-        return record
-            .super_user
-            .take()
-            .map(|_| Entry::Text { key: SUPER_USERS.to_owned(), text: String::new() });
+        return generated::copy(desired, ADMINISTRATOR, &mut record.super_user, decision);
     };
 
     let found =
@@ -46,7 +44,8 @@ pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut 
     let copy = |from: String| Entry::Copy { key: INNER_USERS, from: vec![(from, INNER_USERS)] };
 
     let Some(saved) = secret(desired, &name) else {
-        if desired.spec().acl.super_user_secret_ref.is_some() && !is_missing {
+        let acl = &desired.spec().acl;
+        if (acl.enabled || acl.super_user_secret_ref.is_some()) && !is_missing {
             save(desired, vec![copy(access)], decision);
         }
         return is_missing.then_some(Entry::InnerUser);

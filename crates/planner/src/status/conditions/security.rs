@@ -20,7 +20,7 @@ impl View<'_, '_> {
             return state("False", waiting.reason.as_str(), waiting.message.clone());
         }
 
-        let modes = crate::decisions::access::wanted(spec);
+        let modes = crate::decisions::access::wanted(self.desired);
         let has_nothing_to_apply = spec.tls.is_none() && !spec.acl.enabled;
         let is_applied =
             self.desired.access.as_ref().is_some_and(|record| record.modes == modes && !record.switching);

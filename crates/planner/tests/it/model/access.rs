@@ -17,6 +17,8 @@ use crate::model::Random;
 use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
 
+mod defaults;
+
 const ACL: &str = "acl: { enabled: true, superUserSecretRef: { name: admin } },";
 const USER_CERTIFICATE: &str = "tls: { issuer: { type: Secret, secretName: mine } },";
 const INTERNAL: &str = "tls: { internal: Required },";
@@ -34,9 +36,7 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
     let first = running("Disabled", "");
     Seeds::new(1..5, 204).run(|seed| {
         let (mut world, mut random) = (first.clone(), Random::new(seed));
-        let mut newest = Mounted { record: world.access().unwrap(), trusted: BTreeSet::new() };
-        let mut pods: BTreeMap<String, Mounted> =
-            world.pods.keys().map(|pod| (pod.clone(), newest.clone())).collect();
+        let mut kubelets = Kubelets::new(&world);
         for round in 0..200 {
             if random.one_in(12) {
                 world.manifest = random.one_of(&edits).unwrap().clone();
@@ -44,16 +44,7 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
             if random.one_in(25) {
                 world.remove(&secret("mq-members-ca"));
             }
-            world.tick(&mut random, false);
-            world.stale_revisions =
-                pods.iter().map(|(pod, mounted)| (pod.clone(), mounted.record.revision)).collect();
-            reconcile(&mut world, &mut random, round % 3 == 0).unwrap();
-            newest.follow(world.access().unwrap());
-            pods.values_mut().filter(|_| random.one_in(3)).for_each(|mounted| *mounted = newest.clone());
-            // The operator connects with the newest revision.
-            for (a, b) in pods.values().chain([&newest]).flat_map(|a| pods.values().map(move |b| (a, b))) {
-                assert!(a.reaches(b), "seed {seed}, round {round}: {a:#?} does not reach {b:#?}");
-            }
+            kubelets.run_round(&mut world, &mut random, round % 3 == 0);
         }
         world.stale_revisions.clear();
         edit(&mut world, "Required", &format!("{INTERNAL} {ACL}"));
@@ -64,6 +55,65 @@ fn members_stay_connected_during_any_switch_with_any_propagation_delay() {
             "seed {seed}: a pod restarted"
         );
     });
+}
+
+#[test]
+fn version_and_tls_change_in_one_edit_and_back_without_disconnecting_members() {
+    let old = manifest("Disabled", "acl: { enabled: false },");
+    let new = versioned("1.0.0", "Permissive", &format!("acl: {{ enabled: false }}, {INTERNAL}"));
+    let mut first = World::new(old.clone(), false);
+    settle(&mut first);
+
+    Seeds::new(1..4, 204).run(|seed| {
+        let mut world = first.clone();
+        let mut random = Random::new(seed);
+        let mut kubelets = Kubelets::new(&world);
+
+        for (manifest, version, internal) in
+            [(&new, "1.0.0", TlsMode::Required), (&old, "0.3.0", TlsMode::Disabled)]
+        {
+            world.manifest = manifest.clone();
+            let is_done = (0..2_000).any(|round| {
+                kubelets.run_round(&mut world, &mut random, round % 3 == 0);
+                assert_ne!(modes(&world).0, TlsMode::Required, "clients without TLS are locked out");
+
+                let has_mode = kubelets.pods.values().all(|pod| pod.record.modes.internal == internal);
+                has_mode && world.pods.values().all(|pod| pod.ready && pod.image.ends_with(version))
+            });
+            assert!(is_done, "seed {seed}, {version}: {:?}", world.waiting);
+        }
+    });
+}
+
+/// Delivers the Secret to each pod with a random delay.
+struct Kubelets {
+    newest: Mounted,
+    pods: BTreeMap<String, Mounted>,
+}
+
+impl Kubelets {
+    fn new(world: &World) -> Kubelets {
+        let newest = Mounted { record: world.access().unwrap(), trusted: BTreeSet::new() };
+        let pods = world.pods.keys().map(|pod| (pod.clone(), newest.clone())).collect();
+        Kubelets { newest, pods }
+    }
+
+    /// Reconciles once, and checks that all members can still reach each other.
+    fn run_round(&mut self, world: &mut World, random: &mut Random, faults: bool) {
+        let Kubelets { newest, pods } = self;
+        world.tick(random, false);
+        world.stale_revisions =
+            pods.iter().map(|(pod, mounted)| (pod.clone(), mounted.record.revision)).collect();
+        reconcile(world, random, faults).unwrap();
+
+        newest.follow(world.access().unwrap());
+        pods.values_mut().filter(|_| random.one_in(3)).for_each(|mounted| *mounted = newest.clone());
+
+        // The operator connects with the newest revision.
+        for a in pods.values().chain([&*newest]) {
+            pods.values().for_each(|b| assert!(a.reaches(b), "{a:#?} does not reach {b:#?}"));
+        }
+    }
 }
 
 /// The revision of the Secret that a pod has mounted.
@@ -184,10 +234,14 @@ fn no_steps_are_planned_when_only_secret_metadata_is_visible() {
 }
 
 fn manifest(mode: &str, extra: &str) -> Validated {
+    versioned("0.3.0", mode, extra)
+}
+
+fn versioned(version: &str, mode: &str, extra: &str) -> Validated {
     let text = format!(
         "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
-         spec: {{ version: 0.3.0, {extra} nameServers: {{ replicas: 1 }}, \
-         brokers: {{ groups: 1, replicasPerGroup: 2, storage: {{ size: 4Gi }} }}, \
+         spec: {{ version: {version}, {extra} nameServers: {{ replicas: 1 }}, \
+         brokers: {{ groups: 1, replicasPerGroup: 2, replication: {{ mode: Async }}, storage: {{ size: 4Gi }} }}, \
          listeners: [{{ name: internal, type: PodService, port: 10911, tls: {{ mode: {mode} }} }}] }}"
     );
     manifest::load(&text).unwrap()

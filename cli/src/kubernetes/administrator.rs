@@ -1,0 +1,58 @@
+//! Reads the credentials of a cluster's generated administrator, so that Kubernetes RBAC decides who administers it.
+
+use client::{ClientOptions, Credentials};
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
+use members::Caller;
+use planner::access::users::{ADMINISTRATOR, PASSWORD};
+use planner::labels::CLUSTER;
+use planner::names::Names;
+use serde_json::{Value, json};
+
+use super::Kubernetes;
+use crate::{credentials, output};
+
+/// Returns the name of the Secret with the generated administrator, unless the cluster's manifest rules one out.
+pub fn secret_name(cluster: &Value) -> Option<String> {
+    let acl = &cluster["spec"]["acl"];
+    let is_generated = acl["enabled"] != false && acl["superUserSecretRef"].is_null();
+    Some(ADMINISTRATOR.secret(cluster["metadata"]["name"].as_str().filter(|_| is_generated)?))
+}
+
+/// Signs as the generated administrator, unless the command has its own user. If the Secret cannot be read, the command
+/// says so and continues without a user, because name servers need none.
+pub async fn log_in(kubernetes: &Kubernetes, name: &str, cluster: &Value, options: &mut ClientOptions) {
+    let Some(secret) = secret_name(cluster).filter(|_| options.signer.get().is_none()) else { return };
+
+    let password = match read(kubernetes, name, &secret).await {
+        Ok(found) => found.and_then(|mut found| found.data.remove(PASSWORD)),
+        Err(error) => return output::note(&describe_error(&secret, &kubernetes.namespace, &error)),
+    };
+    let Some(password) = password else { return };
+    let user = Credentials::new(ADMINISTRATOR.name, password.trim());
+
+    // Controllers accept only the members' certificate. Most commands do not call them, so it is optional.
+    let names = Names { cluster: name.to_owned(), namespace: String::new(), domain: String::new() };
+    let access = read(kubernetes, name, &names.access_secret()).await.ok().flatten().unwrap_or_default();
+    credentials::fill(options, Some(user), Caller::from_secret(&access).options().tls);
+}
+
+/// Reads a Secret. Another application's Secret of that name counts as missing.
+async fn read(kubernetes: &Kubernetes, cluster: &str, name: &str) -> kube::Result<Option<members::Secret>> {
+    let secrets: Api<Secret> = Api::namespaced(kubernetes.client.clone(), &kubernetes.namespace);
+    let found = json!(secrets.get_opt(name).await?);
+    Ok((found["metadata"]["labels"][CLUSTER] == cluster).then(|| members::Secret::from_json(&found)))
+}
+
+fn describe_error(secret: &str, namespace: &str, error: &kube::Error) -> String {
+    let cause = match error {
+        kube::Error::Api(status) if [401, 403].contains(&status.code) => {
+            "the user of this kubeconfig needs permission to get it".to_owned()
+        }
+        error => error.to_string(),
+    };
+    format!(
+        "gantry: read the administrator's password in Secret {secret} in namespace {namespace}: {cause}; or give \
+         --user and --secret-file"
+    )
+}
