@@ -1,4 +1,4 @@
-# A cluster that requires TLS and credentials, with the topic and the user of the application. The passwords are for trials only.
+# A cluster that requires TLS and credentials, with the topic of the application.
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:
@@ -17,23 +17,6 @@ spec:
     internal: Required
   acl:
     enabled: true
-    superUserSecretRef:
-      name: admin
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: admin
-stringData:
-  username: admin
-  password: change-me-too
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: shop-password
-stringData:
-  password: change-me
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQTopic
@@ -43,19 +26,3 @@ spec:
   clusterRef:
     name: secured
   topicName: Orders
----
-apiVersion: gantry.rs/v1
-kind: RocketMQUser
-metadata:
-  name: shop
-spec:
-  clusterRef:
-    name: secured
-  password:
-    secretRef:
-      name: shop-password
-  policies:
-    - resource: Topic:Orders
-      actions: [Pub, Sub]
-    - resource: Group:billing
-      actions: [Sub]

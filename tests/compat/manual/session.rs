@@ -48,6 +48,8 @@ fn run(example: &str, pages: &[&str]) {
 struct Session {
     /// The latest `gantry up`. It is declared first, so that it ends before its directory is deleted.
     cluster: Option<Running>,
+    /// The latest command that read variables from a file, as in `. FILE`. Each step has its own shell, which repeats it.
+    variables: String,
     home: TempDir,
 }
 
@@ -67,7 +69,7 @@ impl Session {
         // Java looks up the host's name, and the namespace has no DNS.
         let host = read(Path::new("/proc/sys/kernel/hostname"));
         fs::write(home.path().join("hosts"), format!("127.0.0.1 localhost {host}")).unwrap();
-        Session { cluster: None, home }
+        Session { cluster: None, variables: String::new(), home }
     }
 
     fn run(&mut self, step: &Step) {
@@ -75,6 +77,8 @@ impl Session {
         if step.command.starts_with("gantry up") {
             self.stop_cluster();
             self.cluster = Some(self.start_and_await_output(step));
+        } else if step.command.starts_with(". ") {
+            self.variables = format!("{} || exit; ", step.command);
         } else if step.is_interrupted {
             self.start_and_await_output(step).interrupt();
         } else if QUERIES.iter().any(|query| step.command.starts_with(query)) {
@@ -115,7 +119,7 @@ impl Session {
         let log = NamedTempFile::new_in(self.home.path()).unwrap();
         // `env` accepts a command that starts with variables, and `exec` lets a signal reach the program.
         let child = Command::new("bash")
-            .args(["-c", &format!("exec env {}", step.command)])
+            .args(["-c", &format!("{}exec env {}", self.variables, step.command)])
             .current_dir(self.home.path().join("work"))
             .env_clear()
             .env("PATH", format!("{home}/bin:{}", env::var("PATH").unwrap()))

@@ -7,8 +7,8 @@ import org.apache.rocketmq.common.message.MessageExt;
 
 public class Consumer {
     public static void main(String[] arguments) throws Exception {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("billing");
-        consumer.setNamesrvAddr("127.0.0.1:9876");
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("billing", Cluster.credentials());
+        consumer.setNamesrvAddr(Cluster.NAME_SERVER);
         consumer.subscribe("Orders", "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (MessageExt message : messages) {

@@ -10,6 +10,7 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueAveragely;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendResult;
@@ -23,10 +24,10 @@ import org.apache.rocketmq.common.message.MessageExt;
 
 /** One method for each messaging feature. The features share the topic Orders, and each has its own tag and consumer group. */
 public class Features {
-    private static final String NAME_SERVER = "127.0.0.1:9876";
+    private static final String NAME_SERVER = Cluster.NAME_SERVER;
 
     public static void main(String[] arguments) throws Exception {
-        DefaultMQProducer producer = new DefaultMQProducer("features");
+        DefaultMQProducer producer = new DefaultMQProducer("features", Cluster.credentials());
         producer.setNamesrvAddr(NAME_SERVER);
         producer.start();
         delayed(producer);
@@ -119,7 +120,7 @@ public class Features {
         Message order = message("transactional", "committed");
         order.setKeys("17");
 
-        TransactionMQProducer producer = new TransactionMQProducer("checkout");
+        TransactionMQProducer producer = new TransactionMQProducer("checkout", Cluster.credentials());
         producer.setNamesrvAddr(NAME_SERVER);
         producer.setTransactionListener(new TransactionListener() {
             public LocalTransactionState executeLocalTransaction(Message message, Object argument) {
@@ -137,8 +138,9 @@ public class Features {
     }
 
     static void traced() throws Exception {
-        DefaultMQProducer producer = new DefaultMQProducer("traced", true, null);
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("traced", true, null);
+        DefaultMQProducer producer = new DefaultMQProducer("traced", Cluster.credentials(), true, null);
+        DefaultMQPushConsumer consumer =
+            new DefaultMQPushConsumer("traced", Cluster.credentials(), new AllocateMessageQueueAveragely(), true, null);
         consumer.setNamesrvAddr(NAME_SERVER);
         consumer.subscribe("Orders", "traced");
         start(consumer, Features::print);
@@ -156,7 +158,7 @@ public class Features {
     }
 
     private static DefaultMQPushConsumer consumer(String feature) throws Exception {
-        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(feature);
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(feature, Cluster.credentials());
         consumer.setNamesrvAddr(NAME_SERVER);
         consumer.subscribe("Orders", feature);
         return consumer;

@@ -6,8 +6,8 @@ import org.apache.rocketmq.common.message.Message;
 
 public class Producer {
     public static void main(String[] orderIds) throws Exception {
-        DefaultMQProducer producer = new DefaultMQProducer("shop");
-        producer.setNamesrvAddr("127.0.0.1:9876");
+        DefaultMQProducer producer = new DefaultMQProducer("shop", Cluster.credentials());
+        producer.setNamesrvAddr(Cluster.NAME_SERVER);
         producer.start();
         try {
             for (String id : orderIds) {

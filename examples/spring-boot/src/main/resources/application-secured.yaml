@@ -1,8 +1,3 @@
 rocketmq:
   producer:
-    access-key: shop
-    secret-key: ${SHOP_PASSWORD}
     tls-enable: true
-  consumer:
-    access-key: shop
-    secret-key: ${SHOP_PASSWORD}

@@ -1,4 +1,9 @@
 rocketmq:
-  name-server: 127.0.0.1:9876
+  name-server: ${ROCKETMQ_namesrvAddr:127.0.0.1:9876}
   producer:
     group: shop
+    access-key: ${ROCKETMQ_username:}
+    secret-key: ${ROCKETMQ_password:}
+  consumer:
+    access-key: ${ROCKETMQ_username:}
+    secret-key: ${ROCKETMQ_password:}
