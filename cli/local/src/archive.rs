@@ -13,6 +13,9 @@ use crate::settings::Settings;
 
 const FILE: &str = "file://";
 
+/// The name, in the data directory, of the archive of a manifest without `url`.
+pub(crate) const DEFAULT_DIR: &str = "archive";
+
 /// Where a cluster's archives and their Secrets are on this machine.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ArchivePaths {
@@ -28,7 +31,7 @@ impl ArchivePaths {
     /// Both directories must be absolute.
     pub(crate) fn new(data: &Path, base: &Path, cluster: &str) -> ArchivePaths {
         let secrets = data.join(format!("{cluster}-archive-secrets"));
-        ArchivePaths { default: data.join(crate::files::ARCHIVE), base: base.to_owned(), secrets }
+        ArchivePaths { default: data.join(DEFAULT_DIR), base: base.to_owned(), secrets }
     }
 
     /// Replaces the paths in a broker's live settings.

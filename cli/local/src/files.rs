@@ -7,13 +7,12 @@ use std::path::{Path, PathBuf};
 use daemon::files::{Mode, create_private_dir, make_private, replace};
 use rustix::fs::{FlockOperation, flock};
 
+use crate::archive;
 use crate::placement::Placement;
 use crate::settings::Settings;
 use crate::start_error::StartError;
 
 const LOCK: &str = "gantry.lock";
-/// The directory of the archive of a manifest without `url`.
-pub(crate) const ARCHIVE: &str = "archive";
 
 /// A data directory that is locked for as long as this value lives.
 pub(crate) struct DataDir {
@@ -111,7 +110,7 @@ fn close_to_others(data: &Path, cluster: &str) -> std::io::Result<()> {
         let name = entry.file_name();
         let name = name.to_string_lossy();
 
-        if name != LOCK && name != ARCHIVE && !name.starts_with(&prefix) {
+        if name != LOCK && name != archive::DEFAULT_DIR && !name.starts_with(&prefix) {
             has_other_contents = true;
         } else if entry.file_type()?.is_dir() {
             make_private(&entry.path())?;

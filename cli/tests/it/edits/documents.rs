@@ -29,8 +29,8 @@ impl ClusterDir {
         let (mut command, dir) = (gantry(), self.file().with_file_name(""));
         command.args(line.split(' ')).args(["-n", &self.name_server()]).current_dir(&dir);
         command.envs([("GANTRY_USER", user), ("GANTRY_SECRET", secret)]).env("XDG_CONFIG_HOME", dir);
-        if self.data().join("shop-access/ca.crt").exists() {
-            // Like a command on another machine, it does not find the certificates through the control socket.
+        if user.is_empty() || self.data().join("shop-access/ca.crt").exists() {
+            // Like a command on another machine, it finds no credentials or certificates through the control socket.
             command.env("TMPDIR", self.data());
         }
         let (output, text) = (command.output().unwrap(), |bytes| String::from_utf8(bytes).unwrap());
