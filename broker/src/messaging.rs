@@ -2,7 +2,8 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
-//! | [`subsystems`], [`retention`], [`unread`], [`full_disk`], [`takeover`] | what concerns all of them: their state, the part of the log that they need, deletion of the rest, and the import from a Java master |
+//! | [`subsystems`], [`retention`], [`unread`], [`release`], [`takeover`] | what concerns all of them: their state, the part of the log that they need, deletion of the rest, and the import from a Java master |
+//! | [`dead_letters`] | keeping dead letters until they are resent or deleted |
 //! | [`consumption`] | the upkeep of consumer groups, whether they pull or pop: lag, resets, deletions and retries |
 //! | [`pop`], [`lite`], [`mqtt`] | POP consumption, lite topics, and the sessions of MQTT clients |
 //! | [`transactions`], [`timer`], [`schedule`] | half messages, timer messages, and delay levels with retries |
@@ -12,12 +13,13 @@
 //! | [`reads`] | reading a queue for a consumer, from memory, the disk or the archive |
 
 pub mod consumption;
-pub mod full_disk;
+pub mod dead_letters;
 pub mod lite;
 pub mod mqtt;
 pub mod pop;
 pub mod pop_state;
 pub mod reads;
+pub mod release;
 pub mod response;
 pub mod retention;
 pub mod schedule;

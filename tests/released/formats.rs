@@ -10,6 +10,7 @@
 //! | `topic-attributes.jsonl` | a topic's attributes in the last phases of a move | this file |
 //! | `half-message*.bin`, `resolution*.bin` | half messages, each with the op record that resolves it | this file |
 //! | `moved-dead-letter.bin` | a dead letter from a removed broker group | this file |
+//! | `../1.0.0-formats/dead-letters.json` | the keys of its copy, and the marks of resent dead letters | `broker/src/messaging/dead_letters/tests.rs` |
 //! | `pop-checkpoint.json` | the rows of a POP checkpoint | `broker/src/messaging/pop_state/queue_state.rs` |
 //! | `store.json` | a store's identity and features | `broker/src/cluster/identity.rs` |
 //! | `local-cluster.json` | the state file of `gantry up`, with a scaled ordered topic and without its objects | `cli/local/src/state_file.rs` |
@@ -242,5 +243,6 @@ fn subscription() -> Subscription {
         inherited: vec![("b".to_owned(), inherited)],
         counted_to: BTreeMap::from([(0, 11)]),
         history: Some(history),
+        ..Subscription::default()
     }
 }

@@ -14,6 +14,7 @@ use crate::catalog::metadata::log::MetadataLog;
 use crate::catalog::tables::callers::Callers;
 use crate::catalog::tables::clients::Clients;
 use crate::catalog::tables::groups::Groups;
+use crate::catalog::tables::holds::Holds;
 use crate::catalog::tables::locks::QueueLocks;
 use crate::catalog::tables::offsets::Offsets;
 use crate::catalog::tables::readers::Readers;
@@ -48,6 +49,8 @@ pub struct Catalog {
     pub stalls: Stalls,
     /// How far pulls have delivered each queue.
     pub readers: Readers,
+    /// How much of the log its readers still need.
+    pub holds: Holds,
     /// Whether this master has yet to learn the start times of the other broker groups.
     pub uninformed: Uninformed,
     /// Replicates table changes to slaves through the commit log.
@@ -96,6 +99,7 @@ impl Catalog {
             locks: QueueLocks::default(),
             stalls: Stalls::default(),
             readers: Readers::default(),
+            holds: Holds::default(),
             uninformed: Uninformed::default(),
             metadata: MetadataLog::new(store),
             changed: Notify::new(),

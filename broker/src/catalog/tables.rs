@@ -2,12 +2,13 @@
 //!
 //! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
 //!   each tenant holds of them
-//! - In memory only: [`clients`], [`callers`], [`inquiries`], [`locks`], [`readers`], [`requesters`], [`stalls`], and
-//!   pending offset [`resets`]
+//! - In memory only: [`clients`], [`callers`], [`holds`], [`inquiries`], [`locks`], [`readers`], [`requesters`],
+//!   [`stalls`], and pending offset [`resets`]
 
 pub mod callers;
 pub mod clients;
 pub mod groups;
+pub mod holds;
 pub mod inquiries;
 pub mod locks;
 pub mod offsets;

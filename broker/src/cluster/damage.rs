@@ -141,7 +141,7 @@ impl Repairs {
         // With a fixed master, each member applies its own retention, so their logs may begin at different offsets.
         let lacks = replica.failover.is_some()
             && matches!(replica.role.current(), Role::Slave(_))
-            && replica.lacks_segments();
+            && replica.lacks_needed_segments();
         let since = &mut self.state.lock().incomplete_since;
         *since = lacks.then(|| since.unwrap_or_else(Instant::now));
         let incomplete =

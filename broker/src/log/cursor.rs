@@ -136,6 +136,27 @@ pub fn entry_from(queue: &Queue, from: u64, wait: bool) -> Result<Option<Entry>,
     }
 }
 
+/// Calls `each` for the index entries of a queue from a queue offset on, up to the physical offset `end`. Leaves out those
+/// that are appended meanwhile. May block on disk I/O.
+pub fn each_entry(
+    queue: &Queue,
+    mut from: u64,
+    end: u64,
+    mut each: impl FnMut(&Entry) -> io::Result<()>,
+) -> io::Result<()> {
+    let next = queue.next();
+    let mut entries = Vec::new();
+    loop {
+        entries.clear();
+        queue.entries(from, BLOCK, true, &mut entries)?;
+        entries.retain(|entry| entry.physical < end && entry.queue_offset < next);
+        let Some(last) = entries.last() else { return Ok(()) };
+
+        from = last.queue_offset + 1;
+        entries.iter().try_for_each(&mut each)?;
+    }
+}
+
 /// Calls `each` for the records of a queue in a range of offsets, in order. May block on disk I/O.
 pub fn each_record(
     store: &Store,

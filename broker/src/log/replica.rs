@@ -145,6 +145,18 @@ impl Replica {
         self.role.link().lacks_segments(&self.store) && !self.archive.has_packed(self.store.begin())
     }
 
+    /// Like [`Replica::lacks_segments`], but consumed segments do not count while the disk has no room for them. A slave
+    /// with a smaller disk than its master's can thus be elected.
+    pub fn lacks_needed_segments(&self) -> bool {
+        let is_consumed = self.role.link().released().consumed_end >= self.store.begin();
+        self.lacks_segments() && (!is_consumed || self.store.has_room(2 * self.store.segment_bytes()))
+    }
+
+    /// Returns the physical offset before which this replica has deleted the log, or soon needs to.
+    pub fn wanted_end(&self) -> u64 {
+        self.store.begin() + if self.store.has_room(0) { 0 } else { self.store.segment_bytes() }
+    }
+
     /// Returns a queue of a system topic, creating it if needed. Panics if `id` exceeds the store's limit.
     pub fn system_queue(&self, topic: &str, id: u32) -> Arc<Queue> {
         self.store.queue_or_create(topic, id).expect("system topics have few queues")

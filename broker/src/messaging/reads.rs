@@ -1,7 +1,8 @@
 //! The read path for consumers.
 //!
 //! - [`queue_reader`]: the records of a queue, wherever they are; [`selector`]: message filters; [`pull`]: a validated pull
-//! - [`cold`]: reads from the archive; [`archive_retention`]: how long it keeps each topic
+//! - [`cold`]: reads from the archive; [`archive_retention`]: how long it keeps each topic; [`carried`]: dead letters
+//!   whose segment is deleted
 //! - `suggest`: the member to pull from next; `redirects`: pulls redirected to the master; `recreated`: pulls from a
 //!   recreated topic
 //! - `in_memory`: the part of the log assumed to be cached
@@ -11,6 +12,7 @@
 pub mod archive_retention;
 pub(crate) mod by_offset;
 pub mod by_tag;
+pub mod carried;
 pub(crate) mod checks;
 pub mod cold;
 pub(crate) mod in_memory;

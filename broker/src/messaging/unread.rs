@@ -1,181 +1,376 @@
-//! Finds the oldest message that somebody has yet to read. A full disk that may not delete unread messages can delete
-//! everything before it.
+//! Finds the oldest messages that somebody has yet to read, in one pass over all topics of a master.
 //!
-//! A topic without a consumer group is unread, because its consumers may not be deployed yet. So is a topic with connected
-//! broadcasting consumers, which keep their offsets themselves.
+//! | Reader | Its messages stay |
+//! |---|---|
+//! | a consumer group with offsets, a start time or retries; a persistent MQTT session | until it has read them |
+//! | a group that broadcasts or keeps its own offsets, has abandoned the topic, or is deleted | until they expire |
+//! | none yet, because the topic's consumers may not be deployed | until they expire |
+//!
+//! For a topic that consumers can read from the archive, they stay there, and not on the disk. Dead letters are copied
+//! forward instead; see [`super::dead_letters`].
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+mod abandonment;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
+use std::sync::Arc;
 
 use access::JMS_REPLY_TOPIC;
-use protocol::bodies::heartbeat::MessageModel;
+use archive::pack::retained_from;
+use client::topic_settings::retention_hours;
+use protocol::bodies::connection::ConsumerConnection;
+use protocol::bodies::heartbeat::{ConsumeType, MessageModel};
 use protocol::bodies::subscriptions::StartTime;
+use protocol::bodies::topic_config::TopicConfig;
 use protocol::mqtt::names::DEFAULT_TOPIC;
-use protocol::names::{self, CHECK_MAX_TIME_TOPIC, NOT_SENDABLE, REPLY_SUFFIX, RETRY_PREFIX, TRACE_TOPIC};
+use protocol::names::{
+    self, CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, NOT_SENDABLE, REPLY_SUFFIX, RETRY_PREFIX, TRACE_TOPIC,
+};
+use protocol::reasons::Holder;
 use store::Queue;
 
-use super::lite;
+pub use self::abandonment::Abandonment;
+use self::abandonment::Presence;
+use super::consumption::backlog;
 use super::pop::revive;
+use super::reads::{archive_retention, cold};
 use super::subscriptions::start_time;
 use super::subsystems::Subsystems;
+use super::{dead_letters, lite};
+use crate::base::offsets::Queues;
 use crate::catalog::state::Catalog;
+use crate::catalog::tables::topics::queues_in_use;
 use crate::log::cursor::first_entry;
 
-/// The oldest unread message.
+const HOUR_MS: i64 = 3_600_000;
+
+/// An unread message on the disk.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Unread {
     pub physical: u64,
     pub holder: Holder,
 }
 
-/// Who has not read it. Displays as an explanation with the remedy.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Holder {
-    Group {
-        group: String,
-        topic: String,
-    },
-    Broadcast {
-        group: String,
-        topic: String,
-    },
-    NoGroup {
-        topic: String,
-    },
-    MqttSession,
-    /// The other broker groups have not said what their MQTT sessions have read.
-    Unknown,
+/// The result of a pass.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// The oldest message of each topic that stays until it is read.
+    pub awaited: Vec<Unread>,
+    /// The oldest message that stays until it expires.
+    pub unexpired: Option<Unread>,
+    /// The topics whose retention in the archive would pass an unread message within an hour, or might.
+    pub held_in_archive: BTreeSet<Arc<str>>,
+    /// Who holds messages in the archive beyond their retention time.
+    pub overdue_in_archive: Vec<Holder>,
 }
 
-impl fmt::Display for Holder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Holder::Group { group, topic } => write!(
-                f,
-                "consumer group {group} has not read the oldest messages of {topic}: run its consumers, delete the \
-                 group with its offsets, or expand the volume"
-            ),
-            Holder::Broadcast { group, topic } => write!(
-                f,
-                "consumer group {group} broadcasts, so the messages of {topic} stay until they expire: lower \
-                 fileReservedTime, or expand the volume"
-            ),
-            Holder::NoGroup { topic } => write!(
-                f,
-                "no consumer group has read the oldest messages of {topic}: consume them, delete the topic, or \
-                 expand the volume"
-            ),
-            Holder::MqttSession => f.write_str(
-                "a persistent MQTT session has not read the oldest messages: connect its client, delete the \
-                 session, or expand the volume",
-            ),
-            Holder::Unknown => f.write_str(
-                "consumed messages are deleted once all other broker groups respond: check them with gantry status",
-            ),
-        }
-    }
-}
+/// Looks at all readers but the MQTT sessions that another broker group stores. Blocks on disk I/O.
+pub fn survey(subsystems: &Subsystems, abandonment: &mut Abandonment, now_ms: i64) -> io::Result<Survey> {
+    abandonment.begin_pass(now_ms, i64::from(subsystems.live.load().file_reserved_hours) * HOUR_MS);
+    let mut pass = Pass::new(subsystems, abandonment, now_ms);
 
-/// Returns the oldest unread message of a master, or `None` if there is none. MQTT sessions that another broker group
-/// stores are not considered. Blocks on disk I/O.
-pub fn first(subsystems: &Subsystems) -> io::Result<Option<Unread>> {
-    let catalog = &*subsystems.catalog;
-    let mut connected = connected_groups(catalog);
-    let mut found = Vec::new();
-
-    for (topic, _) in catalog.store.topics() {
-        let is_lite = catalog.topics.get(&topic).is_some_and(|config| config.is_lite());
-        let lite_groups = if is_lite { lite_groups(catalog, &topic) } else { Vec::new() };
-        for group in &lite_groups {
-            let first = lite::first_unread(&subsystems.lite_context, group);
-            let physical = first.map_err(|e| io::Error::other(e.remark))?;
-            let holder = Holder::Group { group: group.clone(), topic: topic.to_string() };
-            found.extend(physical.map(|physical| Unread { physical, holder }));
-        }
-
-        let mut groups = recorded_groups(catalog, &topic);
-        groups.extend(connected.remove(&*topic).unwrap_or_default());
-        groups.retain(|group| !names::is_system_group(group) && !lite_groups.contains(group));
-        if lite_groups.is_empty() || !groups.is_empty() {
-            found.extend(first_in_topic(catalog, &topic, &groups)?);
+    for (topic, _) in subsystems.store.topics() {
+        // Pending records have a hold of their own.
+        if !NOT_SENDABLE.contains(&&*topic) || &*topic == CHECK_MAX_TIME_TOPIC {
+            pass.add_topic(&topic)?;
         }
     }
 
-    let local = subsystems.mqtt.first_unread(catalog).map_err(|e| io::Error::other(e.remark))?;
-    found.extend(local.map(|physical| Unread { physical, holder: Holder::MqttSession }));
-
-    Ok(found.into_iter().min())
+    let local = subsystems.mqtt.first_unread(subsystems).map_err(|e| io::Error::other(e.remark))?;
+    pass.survey.awaited.extend(local.map(|physical| Unread { physical, holder: Holder::MqttSession }));
+    Ok(pass.survey)
 }
 
-fn lite_groups(catalog: &Catalog, parent: &str) -> Vec<String> {
-    let groups = catalog.groups.snapshot().0.into_iter();
-    groups
-        .filter(|config| config.lite_parent() == Some(parent))
-        .map(|config| config.group_name.clone())
-        .collect()
+/// For how long messages stay for a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Awaited,
+    Former,
+    OwnOffsets,
 }
 
-/// Looks at the groups that read a topic by queue offset.
-fn first_in_topic(catalog: &Catalog, topic: &str, groups: &BTreeSet<String>) -> io::Result<Option<Unread>> {
-    // Pending records have a hold of their own.
-    if NOT_SENDABLE.contains(&topic) && topic != CHECK_MAX_TIME_TOPIC {
-        return Ok(None);
-    }
+/// A group that reads a topic by queue offset. For POP, an offset is that of the first message without an acknowledgement.
+struct Reader {
+    group: String,
+    kind: Kind,
+    offsets: Queues,
+}
 
-    let has_no_group = groups.is_empty() && expects_readers(catalog, topic);
-
-    let mut found = Vec::new();
-    for queue in catalog.store.queues_of(topic) {
-        let mut positions = Vec::from_iter(has_no_group.then_some((0, None)));
-        for group in groups {
-            positions.push((position(catalog, group, &queue)?, Some(&**group)));
+impl Reader {
+    /// Returns the first offset of a queue that the group will get.
+    fn position(&self, catalog: &Catalog, queue: &Queue) -> u64 {
+        if let Some(committed) =
+            self.offsets.get(&(queue.id as i32)).filter(|_| self.kind != Kind::OwnOffsets)
+        {
+            return (*committed).max(0) as u64;
         }
 
-        let Some((offset, group)) = positions.into_iter().min() else { continue };
-        found.extend(first_entry(&queue, offset)?.map(|entry| (entry.physical, group)));
-    }
-
-    let unread = |(physical, group): (u64, Option<&str>)| {
-        let topic = topic.to_owned();
-        let holder = match group {
-            Some(group) if is_broadcasting(catalog, group) => {
-                Holder::Broadcast { group: group.to_owned(), topic }
+        match start_time::find(catalog, &self.group, &queue.topic) {
+            // While the search fails or waits for the archive, the whole queue stays.
+            Some(start @ StartTime { reads_older: false, time_ms: 1.., .. }) => {
+                start_time::offset(catalog, queue, start).unwrap_or(0)
             }
-            Some(group) => Holder::Group { group: group.to_owned(), topic },
-            None => Holder::NoGroup { topic },
-        };
-        Unread { physical, holder }
-    };
-    Ok(found.into_iter().min().map(unread))
-}
-
-/// Returns the groups that have a running consumer, by topic.
-fn connected_groups(catalog: &Catalog) -> BTreeMap<String, Vec<String>> {
-    let mut by_topic = BTreeMap::<_, Vec<_>>::new();
-    for group in catalog.clients.consumer_groups() {
-        let connected = catalog.clients.consumer_connection(&group).into_iter();
-        for topic in connected.flat_map(|connected| connected.subscription_table.into_keys()) {
-            by_topic.entry(topic).or_default().push(group.clone());
+            _ => 0,
         }
     }
-    by_topic
+
+    fn holder(&self, topic: &str) -> Holder {
+        let group = self.group.clone();
+        let topic = topic.to_owned();
+        match self.kind {
+            Kind::Awaited => Holder::Group { group, topic },
+            Kind::Former => Holder::FormerGroup { group, topic },
+            Kind::OwnOffsets => Holder::OwnOffsets { group, topic },
+        }
+    }
 }
 
-/// Returns the groups that read a topic according to the tables.
-fn recorded_groups(catalog: &Catalog, topic: &str) -> BTreeSet<String> {
-    let mut groups = BTreeSet::from_iter(catalog.offsets.groups_of(topic));
-    groups.extend(catalog.offsets.subscriptions.started_groups(topic));
+struct Pass<'a> {
+    subsystems: &'a Subsystems,
+    abandonment: &'a mut Abandonment,
+    now_ms: i64,
+    /// By group.
+    connected: HashMap<String, ConsumerConnection>,
+    /// The connected groups by topic.
+    subscribers: HashMap<String, Vec<String>>,
+    /// The groups of lite topics by parent.
+    lite_groups: HashMap<String, Vec<String>>,
+    survey: Survey,
+}
 
+impl<'a> Pass<'a> {
+    fn new(subsystems: &'a Subsystems, abandonment: &'a mut Abandonment, now_ms: i64) -> Pass<'a> {
+        let mut connected = HashMap::new();
+        let mut subscribers = HashMap::<_, Vec<_>>::new();
+        for group in subsystems.clients.consumer_groups() {
+            let Some(connection) = subsystems.clients.consumer_connection(&group) else { continue };
+            for topic in connection.subscription_table.keys() {
+                subscribers.entry(topic.clone()).or_default().push(group.clone());
+            }
+            connected.insert(group, connection);
+        }
+
+        let mut lite_groups = HashMap::<_, Vec<_>>::new();
+        for config in subsystems.groups.snapshot().0 {
+            if let Some(parent) = config.lite_parent() {
+                lite_groups.entry(parent.to_owned()).or_default().push(config.group_name.clone());
+            }
+        }
+
+        Pass {
+            subsystems,
+            abandonment,
+            now_ms,
+            connected,
+            subscribers,
+            lite_groups,
+            survey: Survey::default(),
+        }
+    }
+
+    fn add_topic(&mut self, topic: &Arc<str>) -> io::Result<()> {
+        let catalog = &*self.subsystems.catalog;
+        let config = catalog.topics.get(topic);
+        let mut queues = catalog.store.queues_of(topic);
+
+        if let Some(config) = config.as_deref().filter(|_| cold::is_archived(catalog, topic)) {
+            return self.add_archived(topic, config, &queues);
+        }
+
+        queues.retain(|queue| queue.bounds().0 < queue.next());
+        if queues.is_empty() || topic.starts_with(DLQ_PREFIX) {
+            return Ok(());
+        }
+
+        let is_lite = config.as_ref().is_some_and(|config| config.is_lite());
+        let lite_groups = self.lite_groups.remove(&**topic).filter(|_| is_lite).unwrap_or_default();
+        let mut awaited = self.first_in_lite_topics(topic, &lite_groups)?;
+        let mut readers = self.readers(topic);
+        readers.retain(|reader| !lite_groups.contains(&reader.group));
+
+        let has_no_group = readers.is_empty() && lite_groups.is_empty() && expects_readers(catalog, topic);
+        let in_use = config.as_deref().map_or(i32::MAX, queues_in_use);
+        for queue in &queues {
+            // Nobody is sent to a queue that the topic no longer has.
+            let is_awaited = |reader: &&Reader| {
+                let id = queue.id as i32;
+                reader.kind == Kind::Awaited && (id < in_use || reader.offsets.contains_key(&id))
+            };
+            let unread = |reader: Option<(u64, &Reader)>| {
+                let found = reader.map(|(offset, reader)| unread_at(queue, offset, || reader.holder(topic)));
+                found.transpose().map(Option::flatten)
+            };
+
+            awaited = oldest(awaited, unread(last_of(catalog, queue, readers.iter().filter(is_awaited)))?);
+            let others = readers.iter().filter(|reader| reader.kind != Kind::Awaited);
+            let unexpired = if has_no_group {
+                unread_at(queue, 0, || Holder::NoGroup { topic: topic.to_string() })?
+            } else {
+                unread(last_of(catalog, queue, others))?
+            };
+            self.survey.unexpired = oldest(self.survey.unexpired.take(), unexpired);
+        }
+
+        self.survey.awaited.extend(awaited);
+        Ok(())
+    }
+
+    fn first_in_lite_topics(&self, parent: &str, groups: &[String]) -> io::Result<Option<Unread>> {
+        let mut first = None;
+        for group in groups {
+            let found = lite::first_unread(&self.subsystems.lite_context, group);
+            let physical = found.map_err(|e| io::Error::other(e.remark))?;
+            let holder = Holder::Group { group: group.clone(), topic: parent.to_owned() };
+            first = oldest(first, physical.map(|physical| Unread { physical, holder }));
+        }
+        Ok(first)
+    }
+
+    fn add_archived(
+        &mut self,
+        topic: &Arc<str>,
+        config: &TopicConfig,
+        queues: &[Arc<Queue>],
+    ) -> io::Result<()> {
+        // A retention that the topic names applies to unread messages too.
+        if retention_hours(config).is_some() {
+            return Ok(());
+        }
+
+        let catalog = &*self.subsystems.catalog;
+        let hours = archive_retention::hours(catalog, config);
+        let readers = if topic.starts_with(DLQ_PREFIX) { Vec::new() } else { self.readers(topic) };
+
+        let mut overdue = None;
+        for queue in queues.iter().filter(|queue| queue.next() > 0) {
+            let last = last_of(catalog, queue, readers.iter().filter(|reader| reader.kind == Kind::Awaited));
+            let position = match last {
+                Some((position, _)) => position,
+                None if topic.starts_with(DLQ_PREFIX) => dead_letters::first_kept(
+                    catalog,
+                    queue,
+                    cold::first_archived(catalog, queue, 0).unwrap_or(0),
+                ),
+                None => continue,
+            };
+
+            // The hold must begin before a reader can find its messages gone.
+            let is_older =
+                |now_ms| has_message_before(catalog, queue, position, retained_from(now_ms, hours));
+            if is_older(self.now_ms + HOUR_MS)? == Some(false) {
+                continue;
+            }
+            self.survey.held_in_archive.insert(topic.clone());
+            if overdue.is_none() && is_older(self.now_ms)? == Some(true) {
+                overdue = last.map(|(_, reader)| reader.holder(topic));
+            }
+        }
+
+        self.survey.overdue_in_archive.extend(overdue);
+        Ok(())
+    }
+
+    fn readers(&mut self, topic: &str) -> Vec<Reader> {
+        let catalog = &*self.subsystems.catalog;
+
+        // A group that only has a read history has pulled the topic, and has never committed or started.
+        let mut is_recorded = BTreeMap::from_iter(catalog.offsets.subscriptions.groups_of(topic));
+        for group in self.subscribers.remove(topic).unwrap_or_default() {
+            is_recorded.entry(group).or_insert(false);
+        }
+        let recorded = catalog.offsets.groups_of(topic).into_iter().chain(retry_owners(catalog, topic));
+        is_recorded.extend(recorded.map(|group| (group, true)));
+
+        let mut readers = Vec::new();
+        for (group, is_recorded) in
+            is_recorded.into_iter().filter(|(group, _)| !names::is_system_group(group))
+        {
+            let offsets = catalog.offsets.of(&group, topic);
+            let exists = catalog.groups.get(&group).is_some();
+            let presence = self.presence(&group, topic);
+            let progress = offsets.values().copied().fold(0, i64::wrapping_add);
+
+            if !is_recorded && !exists {
+                continue;
+            }
+
+            // A start time alone can come from another broker group before the consumer group exists here.
+            let is_deleted = !exists && !offsets.is_empty();
+            let is_abandoned = is_recorded && self.abandonment.observe(&group, topic, presence, progress);
+            let kind = if !is_recorded || (is_abandoned && self.broadcasts(&group)) {
+                Kind::OwnOffsets
+            } else if is_deleted || is_abandoned {
+                Kind::Former
+            } else {
+                Kind::Awaited
+            };
+            readers.push(Reader { group, kind, offsets });
+        }
+        readers
+    }
+
+    fn presence(&self, group: &str, topic: &str) -> Presence {
+        let Some(connected) = self.connected.get(group) else { return Presence::Offline };
+        // A consumer that assigns queues to itself may read a topic at any time, without a subscription.
+        let may_read = connected.consume_type == ConsumeType::ConsumeActively
+            || connected.subscription_table.contains_key(topic)
+            || !backlog::is_abandoned(&self.subsystems.consumption_context, group, topic, connected);
+
+        if may_read && !self.broadcasts(group) { Presence::Reading } else { Presence::Ignoring }
+    }
+
+    fn broadcasts(&self, group: &str) -> bool {
+        self.connected
+            .get(group)
+            .is_some_and(|connected| connected.message_model == MessageModel::Broadcasting)
+    }
+}
+
+/// Returns the reader that is furthest behind in a queue, with its position.
+fn last_of<'r>(
+    catalog: &Catalog,
+    queue: &Queue,
+    readers: impl Iterator<Item = &'r Reader>,
+) -> Option<(u64, &'r Reader)> {
+    readers.map(|reader| (reader.position(catalog, queue), reader)).min_by_key(|(position, _)| *position)
+}
+
+fn unread_at(queue: &Queue, offset: u64, holder: impl FnOnce() -> Holder) -> io::Result<Option<Unread>> {
+    Ok(first_entry(queue, offset)?.map(|entry| Unread { physical: entry.physical, holder: holder() }))
+}
+
+fn oldest(a: Option<Unread>, b: Option<Unread>) -> Option<Unread> {
+    a.into_iter().chain(b).min()
+}
+
+/// Returns whether a queue has a message from an offset on that was stored before a full hour, on the disk or in the
+/// archive. `None` while the archive has not responded.
+fn has_message_before(
+    catalog: &Catalog,
+    queue: &Queue,
+    offset: u64,
+    hour_ms: i64,
+) -> io::Result<Option<bool>> {
+    if offset < queue.bounds().0 {
+        let firsts = [0, hour_ms].map(|from_ms| cold::first_archived(catalog, queue, from_ms));
+        let [Ok(first), Ok(first_newer)] = firsts else { return Ok(None) };
+        if offset.max(first) < first_newer {
+            return Ok(Some(true));
+        }
+    }
+
+    let Some(entry) = first_entry(queue, offset)? else { return Ok(Some(false)) };
+    let time_ms = catalog.store.intact_store_time(&entry).map_err(io::Error::other)?;
+    Ok(time_ms.map(|time_ms| time_ms < hour_ms))
+}
+
+/// Returns the groups whose retries a topic holds.
+fn retry_owners(catalog: &Catalog, topic: &str) -> Vec<String> {
     let owner = topic.strip_prefix(RETRY_PREFIX).filter(|group| catalog.groups.get(group).is_some());
-    let pop_owners = revive::owners(catalog, topic).map(|(group, _)| group);
-    groups.extend(pop_owners.chain(owner).map(str::to_owned));
-    groups
-}
-
-fn is_broadcasting(catalog: &Catalog, group: &str) -> bool {
-    let connected = catalog.clients.consumer_connection(group);
-    connected.is_some_and(|connected| connected.message_model == MessageModel::Broadcasting)
+    // The name of a POP retry topic can also fit a group that has never read the original topic.
+    let pop_owners = revive::owners(catalog, topic)
+        .filter(|(group, origin)| start_time::find(catalog, group, origin).is_some());
+    pop_owners.map(|(group, _)| group).chain(owner).map(str::to_owned).collect()
 }
 
 /// Returns false for the topics whose messages reach their readers without a consumer group, or need none.
@@ -184,34 +379,28 @@ fn expects_readers(catalog: &Catalog, topic: &str) -> bool {
     !is_for_replies && ![DEFAULT_TOPIC, TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&topic)
 }
 
-/// Returns the first offset of a queue that a group will get. For POP, the stored offset is that of the first message
-/// without an acknowledgement.
-fn position(catalog: &Catalog, group: &str, queue: &Queue) -> io::Result<u64> {
-    if let Some(committed) = catalog.offsets.get(group, &queue.topic, queue.id as i32) {
-        return Ok(committed.max(0) as u64);
-    }
-
-    match start_time::find(catalog, group, &queue.topic) {
-        Some(start @ StartTime { reads_older: false, time_ms: 1.., .. }) => {
-            start_time::offset(catalog, queue, start).map_err(|e| io::Error::other(e.remark))
-        }
-        _ => Ok(0),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
     use std::time::Instant;
 
+    use protocol::bodies::read_history::ReadHistory;
     use protocol::message::NewRecord;
     use store::Batch;
     use store::disk::memory::MemoryDisk;
 
+    use crate::catalog::tables::groups::new_group;
     use crate::log::writes::append::append;
     use crate::server::broker::Broker;
     use crate::testing::broker;
+
+    type Found = Option<(u64, Holder)>;
+
+    fn open(dir: &std::path::Path) -> Arc<Broker> {
+        let broker = broker::open(dir, Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        broker.put_groups(["fast", "slow"].map(new_group).to_vec()).unwrap();
+        broker
+    }
 
     fn put(broker: &Broker, topic: &'static str, queue_id: u32) -> u64 {
         let mut batch = Batch::default();
@@ -221,42 +410,66 @@ mod tests {
         batch.stored(0).unwrap().physical
     }
 
+    /// Returns the oldest message that stays until it is read, and the oldest that stays until it expires.
+    fn found(broker: &Broker) -> [Found; 2] {
+        let survey = survey(broker, &mut Abandonment::default(), 0).unwrap();
+        [survey.awaited.into_iter().min(), survey.unexpired].map(|it| it.map(|it| (it.physical, it.holder)))
+    }
+
+    fn awaited(physical: u64, group: &str, topic: &str) -> [Found; 2] {
+        [Some((physical, Holder::Group { group: group.to_owned(), topic: topic.to_owned() })), None]
+    }
+
     #[test]
     fn a_message_is_unread_until_every_group_has_passed_it() {
         let dir = tempfile::tempdir().unwrap();
-        let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
-        let found = |topic| {
-            let first = first_in_topic(&broker, topic, &recorded_groups(&broker, topic));
-            first.unwrap().map(|it| (it.physical, it.holder))
-        };
-        let of = |group: &str| Holder::Group { group: group.to_owned(), topic: "T".to_owned() };
+        let broker = open(dir.path());
         let [first, second, other_queue] = [0, 0, 1].map(|id| put(&broker, "T", id));
-        assert_eq!(found("T"), Some((first, Holder::NoGroup { topic: "T".to_owned() })));
+        assert_eq!(found(&broker), [None, Some((first, Holder::NoGroup { topic: "T".to_owned() }))]);
 
         broker.offsets.set("fast", "T", 0, 2);
-        assert_eq!(found("T"), Some((other_queue, of("fast"))), "a queue without an offset");
+        assert_eq!(found(&broker), awaited(other_queue, "fast", "T"), "a queue without an offset");
         broker.offsets.set("fast", "T", 1, 1);
-        assert_eq!(found("T"), None);
+        assert_eq!(found(&broker), [None, None]);
 
-        broker.offsets.subscriptions.start_at("slow", "T", StartTime::FIRST, Default::default());
-        assert_eq!(found("T"), Some((first, of("slow"))), "a group that has only subscribed");
+        broker.offsets.subscriptions.start_at("remote", "T", StartTime::FIRST, Default::default());
+        assert_eq!(found(&broker), awaited(first, "remote", "T"), "a group of another broker group");
+        broker.offsets.remove_group("remote");
         broker.offsets.set("slow", "T", 0, 1);
-        assert_eq!(found("T"), Some((second, of("slow"))));
+        assert_eq!(found(&broker), awaited(second, "slow", "T"));
         broker.offsets.remove_group("slow");
-        assert_eq!(found("T"), None);
 
-        for topic in ["%DLQ%fast", "PAYMENT_REPLY_TOPIC", CHECK_MAX_TIME_TOPIC] {
-            let physical = put(&broker, topic, 0);
-            assert_eq!(found(topic).map(|(at, _)| at), Some(physical), "{topic}");
-        }
-        broker.put_group(crate::catalog::tables::groups::new_group("fast")).unwrap();
-        let retry = put(&broker, "%RETRY%fast", 0);
-        broker.offsets.set("monitor", "%RETRY%fast", 0, 1);
-        assert_eq!(found("%RETRY%fast").map(|(at, _)| at), Some(retry), "its owner has not read it");
-
-        for topic in [TRACE_TOPIC, DEFAULT_TOPIC, names::OP_HALF_TOPIC] {
+        for topic in [TRACE_TOPIC, DEFAULT_TOPIC, names::OP_HALF_TOPIC, "%DLQ%fast"] {
             put(&broker, topic, 0);
-            assert_eq!(found(topic), None, "{topic}");
+            assert_eq!(found(&broker), [None, None], "{topic}");
+        }
+
+        let retry = put(&broker, "%RETRY%fast", 0);
+        broker.offsets.set("slow", "%RETRY%fast", 0, 1);
+        assert_eq!(found(&broker), awaited(retry, "fast", "%RETRY%fast"), "its owner has not read it");
+    }
+
+    #[test]
+    fn messages_only_stay_until_they_expire_for_readers_whose_offsets_are_unknown_or_unused() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = open(dir.path());
+        let [first, second] = [0, 0].map(|id| put(&broker, "T", id));
+        let topic = || "T".to_owned();
+        broker.offsets.set("fast", "T", 0, 2);
+
+        broker.offsets.set("deleted", "T", 0, 1);
+        let former = Holder::FormerGroup { group: "deleted".to_owned(), topic: topic() };
+        assert_eq!(found(&broker), [None, Some((second, former))]);
+
+        broker.offsets.subscriptions.edit_history("slow", "T", ReadHistory::default(), |_| ());
+        let broadcasting = Holder::OwnOffsets { group: "slow".to_owned(), topic: topic() };
+        assert_eq!(found(&broker), [None, Some((first, broadcasting))]);
+
+        for topic in ["PAYMENT_REPLY_TOPIC", CHECK_MAX_TIME_TOPIC] {
+            let dir = tempfile::tempdir().unwrap();
+            let broker = open(dir.path());
+            let physical = put(&broker, topic, 0);
+            assert_eq!(found(&broker), [None, Some((physical, Holder::NoGroup { topic: topic.to_owned() }))]);
         }
     }
 }

@@ -36,6 +36,7 @@ use crate::cluster::role::joins::Joins;
 use crate::cluster::role::slave::SlaveContext;
 use crate::log::replica::Replica;
 use crate::log::writes::topic_cache::WritableQueues;
+use crate::messaging::release::Passes;
 use crate::messaging::subsystems::Subsystems;
 use crate::server::accepted::{Accepted, Moved};
 use crate::server::client_calls::ClientCalls;
@@ -64,6 +65,8 @@ pub struct Broker {
     pub moved: Moved,
     /// Connection statistics across all client ports.
     pub connections: Arc<remoting::Stats>,
+    /// What retention remembers between its passes over the readers.
+    pub retention_passes: Passes,
     /// Cache of queues that have passed the send checks.
     pub writable_queues: WritableQueues,
     /// Queues that are paused while their keys move.
@@ -158,6 +161,7 @@ impl Broker {
             accepted: Accepted::default(),
             moved: Moved::default(),
             connections: Arc::default(),
+            retention_passes: Passes::default(),
             writable_queues: WritableQueues::default(),
             paused_queues: PausedQueues::default(),
             client_calls: Arc::new(ClientCalls::new(config.max_relayed, catalog.budgets.memory.clone())),

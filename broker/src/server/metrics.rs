@@ -17,6 +17,7 @@
 //! | `consumed_messages_total`, `failed_messages_total` {group} | a master: consumption results per group |
 //! | `consumer_lag_messages`, `consumer_lag_seconds` {broker, group, topic}, `consumer_lag_*` | a master: consumer lag |
 //! | `deleted_unread_messages`, `deleted_unread_timestamp_seconds` {broker, group, topic} | a master: messages that retention deleted unread |
+//! | `log_held` {group, topic} | a master: who holds messages beyond their retention time |
 //! | `skipped_messages` {broker, group, topic} | a master: unread messages that an administrator skipped |
 //! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
 //! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
@@ -443,6 +444,18 @@ fn register_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
         "gantry_broker_delayed_late_seconds",
         "Maximum delivery lateness of scheduled messages in the last one to two minutes.",
         |b| b.delays.counters.lateness.max_ms(now_ms()) as f64 / 1e3,
+    );
+
+    let b = broker.clone();
+    metrics.gauges(
+        "gantry_broker_log_held",
+        "1 for a consumer group that holds messages beyond their retention time.",
+        move |emit| {
+            for holder in &b.holds.findings(&b.store).unwrap_or_default().overdue {
+                let (group, topic) = holder.labels();
+                emit(&[("group", group), ("topic", topic)], 1.0);
+            }
+        },
     );
 
     let b = broker.clone();

@@ -540,3 +540,34 @@ async fn a_new_slave_begins_after_the_packs_and_reads_them() {
     assert_eq!(site.last_snapshot().await.needed, held);
     site.running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unread_messages_stay_in_the_archive_beyond_its_retention_until_they_are_read() {
+    let site = Site::new().await;
+    let mut wire = site.connect().await;
+    let commit = async |wire: &mut Wire, offset: &str| {
+        let fields = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", offset)];
+        assert_eq!(
+            wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"").await.code,
+            ResponseCode::SUCCESS
+        );
+    };
+    let first_offset = async |wire: &mut Wire, topic: &str| {
+        wire.call(RequestCode::DELETE_EXPIRED_COMMITLOG, &[], b"").await;
+        let response =
+            wire.call(RequestCode::GET_MIN_OFFSET, &[("topic", topic), ("queueId", "0")], b"").await;
+        response.field("offset").parse::<i64>().unwrap()
+    };
+    wire.pull("T", "0", "*", "15000").await;
+    commit(&mut wire, "5").await;
+
+    let site = site.restart(&[("archiveRetentionHours", "72")], |_| ()).await;
+    let mut wire = site.connect().await;
+    let has_expired = async || first_offset(&mut wire, "Idle").await == 3;
+    until_within("a topic without a consumer group to expire", DEADLINE, has_expired).await;
+    assert_eq!(pull_all(&mut wire, "T", 5, ("TAG", "*")).await, messages("m", 5..ALL.end));
+
+    commit(&mut wire, &ARCHIVED.end.to_string()).await;
+    let has_expired = async || first_offset(&mut wire, "T").await == ARCHIVED.end;
+    until_within("the consumed messages to expire", DEADLINE, has_expired).await;
+}

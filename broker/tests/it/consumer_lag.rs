@@ -8,11 +8,12 @@ use broker::Broker;
 use broker::base::clock::now_ms;
 use broker::messaging::consumption::cascade;
 use broker::messaging::consumption::cascade::DeleteOffsets;
-use broker::messaging::unread::{self, Holder};
+use broker::messaging::unread;
 use broker::server::handlers::admin::offsets::consume_stats;
 use daemon::metrics::{Metrics, Sample};
 use protocol::codes::RequestCode;
 use protocol::message::NewRecord;
+use protocol::reasons::Holder;
 use protocol::requests::{GetConsumeStats, PopMessage};
 use store::Batch;
 use store::disk::faulty::Fault;
@@ -202,8 +203,9 @@ async fn a_subscriber_without_offsets_has_a_lag_unless_it_broadcasts() {
     assert_eq!(lags(&scrape(&member.broker)), ["G T 1 0h"]);
 
     member.broker.offsets.set("G", "T", 0, 1);
-    let holder = unread::first(&member.broker).unwrap().map(|unread| unread.holder);
-    assert_eq!(holder, Some(Holder::Broadcast { group: "B".into(), topic: "T".into() }), "it may lag");
+    let survey = unread::survey(&member.broker, &mut unread::Abandonment::default(), 0).unwrap();
+    let holder = survey.unexpired.map(|unread| unread.holder);
+    assert_eq!(holder, Some(Holder::OwnOffsets { group: "B".into(), topic: "T".into() }), "it may lag");
 }
 
 fn heartbeat(group: &str, model: &str) -> String {

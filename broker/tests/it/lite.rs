@@ -9,7 +9,7 @@ use broker::log::role::TargetRole;
 use broker::messaging::consumption::cascade;
 use broker::messaging::consumption::cascade::DeleteOffsets;
 use broker::messaging::lite::expiry::{expire, measure};
-use broker::messaging::unread::{self, Holder};
+use broker::messaging::unread;
 use protocol::bodies::lite::{BrokerLiteInfo, LiteClientInfo, LiteGroupInfo, LiteTopicInfo, ParentTopicInfo};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -17,6 +17,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
+use protocol::reasons::Holder;
 use protocol::requests::NoFields;
 use protocol::{message, properties};
 use serde_json::{Value, json};
@@ -229,7 +230,10 @@ async fn a_message_holds_the_log_until_it_is_acknowledged() {
     c.send(&[("a", "p")]).await;
     let second = member.broker.store.written();
     c.send(&[("b", "q")]).await;
-    let first_unread = || unread::first(&member.broker).unwrap().map(|it| (it.physical, it.holder));
+    let first_unread = || {
+        let survey = unread::survey(&member.broker, &mut unread::Abandonment::default(), 0).unwrap();
+        survey.awaited.into_iter().min().map(|it| (it.physical, it.holder))
+    };
     let holder = Holder::Group { group: "G".into(), topic: "T".into() };
 
     c.subscribe(&["a"]).await;
@@ -523,8 +527,12 @@ async fn deleting_a_parent_deletes_its_lite_topics_and_deleting_a_group_its_offs
 #[tokio::test(flavor = "multi_thread")]
 async fn retention_takes_messages_and_frees_slots_even_where_a_pointer_outlives_its_message() {
     const SEGMENT: u64 = 256 << 10;
-    let settings =
-        [("mappedFileSizeCommitLog", "256KiB"), ("maxMessageSize", "128KiB"), ("maxLmqConsumeQueueNum", "2")];
+    let settings = [
+        ("mappedFileSizeCommitLog", "256KiB"),
+        ("maxMessageSize", "128KiB"),
+        ("maxLmqConsumeQueueNum", "2"),
+        testkit::retention::DELETE_OLDEST,
+    ];
     let (_dir, member, mut c) = start(&settings, WILDCARD).await;
     let (store, large) = (&member.broker.store, " ".repeat(100_000));
     c.send(&[("b", &large), ("a", &large)]).await;

@@ -46,7 +46,7 @@ async fn broker_without_live_settings_waits_and_reports_why() {
         archive: None,
         has_mqtt_journal: false,
         has_ordered_topics: Some(false),
-        features: Vec::new(),
+        features: vec!["keep-unexpired".to_owned()],
         version: daemon::build::VERSION.to_owned(),
         role: Role::Master,
         broker_name: "b".to_owned(),

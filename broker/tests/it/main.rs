@@ -30,6 +30,7 @@ mod redirects;
 mod replicas;
 mod resets;
 mod restores;
+mod retention;
 mod sends;
 mod settings;
 mod slave_reads;

@@ -29,6 +29,8 @@ pub(crate) struct ProgressReporter {
     list_failures: BTreeMap<String, String>,
     /// Why `spec.restore` has no effect, as last reported.
     ignored_restore: Option<String>,
+    /// The message of the condition `LogHeld`, as last reported.
+    log_held: Option<String>,
 }
 
 #[derive(Debug)]
@@ -139,6 +141,12 @@ impl ProgressReporter {
         if ignored != self.ignored_restore {
             events.extend(ignored.clone().map(Event::Note));
             self.ignored_restore = ignored;
+        }
+        let held = converged.plan.status.conditions.iter().find(|condition| condition.kind == "LogHeld");
+        let held = held.map(|condition| condition.message.clone());
+        if held != self.log_held {
+            events.extend(held.clone().map(Event::Note));
+            self.log_held = held;
         }
         let waiting = &[converged.plan.waiting.as_slice(), full_disk(&converged.plan).as_slice()].concat();
         // Do not report the waits that are normal during startup.

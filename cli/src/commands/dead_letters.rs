@@ -1,4 +1,4 @@
-//! `gantry dead-letters`: lists and resends the messages in consumer groups' dead letter queues.
+//! `gantry dead-letters`: lists, resends and deletes the messages in consumer groups' dead letter queues.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,7 @@ use crate::scan::Scan;
 use crate::table::table;
 use crate::{target, time};
 
+mod delete;
 mod resend;
 
 /// Number of newest dead letters per queue that `list` reads to find their topics and whether they were resent.
@@ -32,10 +33,11 @@ const CONCURRENCY: usize = 32;
 /// Number of consumer groups whose dead letters `list` reads concurrently.
 const CONCURRENT_GROUPS: usize = 16;
 
-/// Lists and resends dead-letter messages.
+/// Lists, resends and deletes dead-letter messages.
 ///
 /// When a consumer group has used up its retries for a message, the broker moves the message to the group's dead-letter
-/// queue and stops delivering it. For the cause, see the consumer's log at that time.
+/// queue and stops delivering it. For the cause, see the consumer's log at that time. Dead-letter messages stay
+/// until they are resent or deleted.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -71,11 +73,18 @@ enum Command {
     /// Without --group-only, every consumer group of the topic receives them, including those that have already
     /// consumed them; on a terminal, the command names them and asks for confirmation. Their retry count is reset.
     ///
-    /// Messages that were already resent are skipped, as long as the copy is retained, so you can interrupt and repeat
+    /// Messages that were already resent are skipped, so you can interrupt and repeat
     /// the command. No message is lost; those in flight may be delivered twice, with the same message ID.
     #[command(after_help = "Examples:\n  gantry dead-letters resend billing --group-only --dry-run\n  \
         gantry dead-letters resend billing --group-only --limit 100")]
     Resend(resend::Resend),
+    /// Deletes all dead-letter messages of a consumer group
+    ///
+    /// Resend those that you need first. Messages that arrive while the command runs stay. Asks for confirmation; without
+    /// a terminal, needs --yes.
+    #[command(after_help = "Examples:\n  gantry dead-letters delete billing --dry-run\n  \
+        gantry dead-letters delete billing --yes")]
+    Delete(delete::Delete),
 }
 
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -86,6 +95,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::List => list(&routes, format).await,
         Command::Show { group, max } => show(&routes, group, *max, format).await,
         Command::Resend(resend) => resend.run(&routes, format).await,
+        Command::Delete(delete) => delete.run(&routes, format).await,
     }
 }
 

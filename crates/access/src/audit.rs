@@ -80,14 +80,19 @@ pub fn change(server: &Server, frame: &FrameView<'_>) -> Option<Change> {
         Code::UPDATE_AND_GET_GROUP_FORBIDDEN => (required(), &["readable"]),
         Code::INVOKE_BROKER_TO_RESET_OFFSET => (required(), &["timestamp", "queueId", "offset"]),
         Code::CLONE_GROUP_OFFSET => (required(), &["srcGroup", "destGroup", "offline"]),
-        Code::SKIP_MESSAGE => (required(), &["queueId", "offset"]),
-        Code::RESEND_DEAD_LETTER | Code::RESEND_MESSAGE | Code::DELETE_CONSUMER_OFFSETS
+        Code::SKIP_MESSAGE | Code::DELETE_DEAD_LETTERS => (required(), &["queueId", "offset"]),
+        Code::RESEND_DEAD_LETTER
+        | Code::MARK_DEAD_LETTER_RESENT
+        | Code::RESEND_MESSAGE
+        | Code::DELETE_CONSUMER_OFFSETS
             if ext.get("dryRun").as_deref() == Some("true") =>
         {
             return None;
         }
         Code::DELETE_CONSUMER_OFFSETS => (required(), &["topic"]),
-        Code::RESEND_DEAD_LETTER | Code::RESEND_MESSAGE => (required(), &["offset", "newId"]),
+        Code::RESEND_DEAD_LETTER | Code::MARK_DEAD_LETTER_RESENT | Code::RESEND_MESSAGE => {
+            (required(), &["offset", "newId"])
+        }
         Code::RESTORE_TOPIC if ext.get("step").as_deref() == Some("poll") => return None,
         Code::RESTORE_TOPIC => {
             (named("Topic", "target"), &["topic", "time", "stranded", "force", "step", "task"])

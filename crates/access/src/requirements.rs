@@ -194,8 +194,16 @@ fn broker_requirements(
             names => names.map(|name| Some(Requirement::topic(name?, Actions::PUB))),
         },
         Code::RECALL_MESSAGE => &[topic(Actions::PUB)],
+        Code::DELETE_DEAD_LETTERS => {
+            require(Requirement::topic(&dlq_topic(name("group")), Actions::DELETE));
+            &[]
+        }
+        Code::MARK_DEAD_LETTER_RESENT if name("dryRun") == "true" => {
+            require(Requirement::topic(&dlq_topic(name("group")), sub | get));
+            &[]
+        }
         // Equivalent to reading the dead letter and sending it to the group's retry topic.
-        Code::RESEND_DEAD_LETTER => {
+        Code::RESEND_DEAD_LETTER | Code::MARK_DEAD_LETTER_RESENT => {
             require(Requirement::topic(&dlq_topic(name("group")), sub | get));
             &[group("group", sub)]
         }

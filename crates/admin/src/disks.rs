@@ -1,6 +1,7 @@
 //! How full each broker's disk is, and when that will cost messages. `forecast` computes, and `topics` finds out what
 //! takes the space. Each takes one request per broker.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use client::replica::TABLE_TIMEOUT;
@@ -9,6 +10,7 @@ use futures_util::future::join_all;
 use protocol::bodies::disk_usage::DiskUsage;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use protocol::reasons::Holder;
 use protocol::requests::NoFields;
 use serde::Serialize;
 
@@ -58,6 +60,10 @@ pub enum Note {
     Archived,
     ArchiveBehind,
     PendingMessages,
+    /// Messages stay beyond their retention time.
+    LogHeld {
+        holder: Holder,
+    },
     DeletedEarly {
         time_ms: i64,
     },
@@ -74,11 +80,16 @@ pub async fn read(connections: &Connections, brokers: &[Row], managed: Option<Ma
     let queries = brokers.iter().map(|row| query::<DiskUsage>(connections, row, RequestCode::GET_DISK_USAGE));
     let usages = join_all(queries).await;
 
-    // Only a master knows that uploads fail, but its slaves keep the same part of the log.
-    let is_behind =
-        |usage: &Result<DiskUsage, Note>| usage.as_ref().is_ok_and(|usage| usage.is_archive_behind);
-    let behind = brokers.iter().zip(&usages).filter(|(_, usage)| is_behind(usage));
-    let behind = Vec::from_iter(behind.map(|(row, _)| &row.group));
+    // Only a master knows the readers and whether uploads fail, but its slaves keep the same part of the log.
+    let mut by_group = BTreeMap::<&str, DiskUsage>::new();
+    for (row, usage) in
+        brokers.iter().zip(&usages).filter_map(|(row, usage)| Some((row, usage.as_ref().ok()?)))
+    {
+        let known = by_group.entry(&row.group).or_default();
+        known.is_archive_behind |= usage.is_archive_behind;
+        known.is_consumed |= usage.is_consumed;
+        known.holder = known.holder.take().or_else(|| usage.holder.clone());
+    }
 
     join_all(brokers.iter().zip(usages).map(async |(row, usage)| {
         let disk = Disk {
@@ -92,7 +103,9 @@ pub async fn read(connections: &Connections, brokers: &[Row], managed: Option<Ma
         };
         match usage {
             Ok(usage) => {
-                disk.with_usage(&DiskUsage { is_archive_behind: behind.contains(&&row.group), ..usage })
+                let DiskUsage { is_archive_behind, is_consumed, holder, .. } =
+                    by_group[row.group.as_str()].clone();
+                disk.with_usage(&DiskUsage { is_archive_behind, is_consumed, holder, ..usage })
             }
             Err(Note::Unsupported) => {
                 Disk { oldest_ms: oldest_ms(connections, row).await, notes: vec![Note::Unsupported], ..disk }
@@ -152,6 +165,7 @@ impl fmt::Display for Note {
                 out,
                 "the archive is failing or behind, and the forecast assumes that nothing more is archived; see gantry archive status"
             ),
+            Note::LogHeld { holder } => write!(out, "{holder}"),
             Note::PendingMessages => write!(
                 out,
                 "pending delayed or transactional messages keep the oldest file from being deleted"

@@ -24,7 +24,7 @@ use crate::broker_groups::{BrokerGroup, broker_groups};
 use crate::groups::requests::groups_of;
 use crate::history::{History, Outcome};
 use crate::parallel::try_pipelined;
-use crate::search::{Search, UnreachableGroup};
+use crate::search::{LetterId, Search, UnreachableGroup};
 use crate::system_topics::is_system_topic;
 use crate::topics::Admin;
 
@@ -121,7 +121,16 @@ pub fn choose_record<'h>(history: &'h History, to: Destination<'_>) -> Result<&'
 
 /// Returns whether a record is a dead letter that was resent. Fails if no copy is found and a broker group is missing.
 pub async fn was_resent(search: &Search, letter: &ReceivedMessage) -> Result<bool, UnreachableGroup> {
-    search.was_resent(&copy_id(letter), &letter.topic, original_topic(letter)).await
+    search.was_resent(letter_id(letter, &copy_id(letter)), original_topic(letter)).await
+}
+
+/// See [`Search::mark_resent`]. Does nothing for other messages than dead letters.
+pub async fn mark_resent(search: &Search, letter: &ReceivedMessage) {
+    search.mark_resent(letter_id(letter, &copy_id(letter))).await;
+}
+
+fn letter_id<'a>(letter: &'a ReceivedMessage, copy_id: &'a str) -> LetterId<'a> {
+    LetterId { topic: &letter.topic, broker: &letter.broker_name, log_offset: letter.log_offset, copy_id }
 }
 
 impl Resender {
@@ -185,10 +194,12 @@ impl Resender {
 
     /// Stores the copy. Returns where, if it is in a topic; that for one group is on the broker group of its source.
     pub async fn send(&self, prepared: &Prepared<'_>) -> Result<Option<Receipt>, ResendError> {
-        match prepared.group {
-            Some(group) => self.send_to_group(prepared, group, false).await.map(|()| None),
-            None => Ok(Some(self.send_to_topic(&prepared.new_id, &prepared.message).await?)),
-        }
+        let receipt = match prepared.group {
+            Some(group) => self.send_to_group(prepared, group, false).await.map(|()| None)?,
+            None => Some(self.send_to_topic(&prepared.new_id, &prepared.message).await?),
+        };
+        mark_resent(&self.search, prepared.record).await;
+        Ok(receipt)
     }
 
     /// Sends a message at most once: it is not repeated if its response is lost, which could hide a stored copy.

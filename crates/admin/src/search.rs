@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::read_offset_msg_id;
 use protocol::names::DLQ_PREFIX;
-use protocol::requests::{QueryMessage, ViewMessage};
+use protocol::requests::{QueryMessage, ResendDeadLetter, ViewMessage};
 
 use crate::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups};
@@ -35,6 +35,18 @@ const MAX_KEY_WORDS: usize = 4;
 pub struct Search {
     routes: Routes,
     groups: Arc<[Group]>,
+}
+
+/// Identifies a dead letter.
+#[derive(Debug, Clone, Copy)]
+pub struct LetterId<'a> {
+    /// Its dead-letter topic.
+    pub topic: &'a str,
+    /// The name of its broker group.
+    pub broker: &'a str,
+    pub log_offset: i64,
+    /// The id that it has when it is resent.
+    pub copy_id: &'a str,
 }
 
 /// A broker group.
@@ -236,17 +248,42 @@ impl Search {
         self.by_key(&KeyQuery { topics: vec![topic.to_owned()], key, times: 0..=i64::MAX }).await
     }
 
-    /// Returns whether a dead letter of `dlq_topic` was resent as `copy_id`, to its original topic or to its group.
+    /// Returns whether a dead letter was resent, to its original topic or to its group.
     pub async fn was_resent(
         &self,
-        copy_id: &str,
-        dlq_topic: &str,
+        letter: LetterId<'_>,
         original_topic: Option<&str>,
     ) -> Result<bool, UnreachableGroup> {
-        let Some((topic, group)) = original_topic.zip(dlq_topic.strip_prefix(DLQ_PREFIX)) else {
+        let Some((topic, group)) = original_topic.zip(letter.topic.strip_prefix(DLQ_PREFIX)) else {
             return Ok(false);
         };
-        Ok(!self.with_retries(copy_id, topic, group).await.into_messages()?.is_empty())
+        // The dead letter can outlive its copy, and a copy can lack its mark.
+        if self.call_mark(letter, true).await {
+            return Ok(true);
+        }
+        Ok(!self.with_retries(letter.copy_id, topic, group).await.into_messages()?.is_empty())
+    }
+
+    /// Tells the broker that a dead letter was resent, so that it may expire. After a failure, it stays until a repeated
+    /// command marks it, or until it is deleted.
+    pub async fn mark_resent(&self, letter: LetterId<'_>) {
+        self.call_mark(letter, false).await;
+    }
+
+    /// Returns whether the dead letter has the mark.
+    async fn call_mark(&self, letter: LetterId<'_>, dry_run: bool) -> bool {
+        let Some(group) = letter.topic.strip_prefix(DLQ_PREFIX) else { return false };
+        let header = &ResendDeadLetter {
+            group: group.into(),
+            offset: letter.log_offset,
+            new_id: letter.copy_id.into(),
+            dry_run,
+        };
+        let request = |client| async move {
+            let call = Call { client: &client, code: RequestCode::MARK_DEAD_LETTER_RESENT, timeout: TIMEOUT };
+            Ok(call.send(header, &[]).await?.code == ResponseCode::SUCCESS)
+        };
+        matches!(self.call_group(letter.broker, request).await, Some(Ok(true)))
     }
 
     /// Finds a message by store host and physical offset. Queries only the cluster's brokers and never `address`

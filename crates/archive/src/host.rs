@@ -66,6 +66,11 @@ pub trait Master: Log {
     /// Returns the current retention of the topics.
     fn retention(&self) -> Retention;
 
+    /// Returns whether a topic may have messages that must stay beyond its retention, because they are unread.
+    fn holds_unread(&self, _topic: &str) -> bool {
+        false
+    }
+
     /// Copies the tables. The writer fills in the name and the size.
     fn snapshot(&self) -> io::Result<(Snapshot, Tables)>;
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::bodies::assignment::MessageRequestModes;
+use protocol::bodies::disk_usage::Released;
 use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
@@ -16,7 +17,7 @@ use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::{self, JsonBody};
-use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, GetPage, NoFields, ViewMessage};
+use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, Fields, GetPage, NoFields, ViewMessage};
 use remoting::Client;
 use serde::de::DeserializeOwned;
 
@@ -126,7 +127,27 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
 /// Returns the offset range of the master's commit log.
 pub async fn log_bounds(client: &Client) -> Result<LogBounds, RequestError> {
     let call = new_call(client, RequestCode::GET_BROKER_RUNTIME_INFO);
-    let table: KvTable = body(&call).await?;
+    read_bounds(&call, &body(&call).await?)
+}
+
+/// Like [`log_bounds`], and also returns how much of the log is released, if the master knows. `wanted_end` is how much
+/// the slave wants to delete.
+pub async fn log_state(
+    client: &Client,
+    wanted_end: u64,
+) -> Result<(LogBounds, Option<Released>), RequestError> {
+    let call = new_call(client, RequestCode::GET_BROKER_RUNTIME_INFO);
+    let wanted_end = wanted_end.to_string();
+    let response = call.send_checked(&Fields(&[(Released::WANTED_FIELD, wanted_end.as_str())]), &[]).await?;
+    let table: KvTable = decode(&call, response.body).await?;
+
+    let [consumed_end, expirable_end] = Released::KEYS.map(|key| table.table.get(key)?.parse::<u64>().ok());
+    let ends = consumed_end.zip(expirable_end);
+    let released = ends.map(|(consumed_end, expirable_end)| Released { consumed_end, expirable_end });
+    Ok((read_bounds(&call, &table)?, released))
+}
+
+fn read_bounds(call: &Call<'_>, table: &KvTable) -> Result<LogBounds, RequestError> {
     let number = |key: &str| {
         let text = table.table.get(key).map_or("", String::as_str);
         text.parse().map_err(|_| call.unreadable(format!("{key} is {text:?}, not an offset")))

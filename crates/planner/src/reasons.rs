@@ -171,6 +171,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
         "StorageResized",
         &["Matches", "ResizePending", "FileSystemResizePending", "ExpansionUnsupported", "ShrinkRefused"],
     ),
+    ("LogHeld", &["LogHeld"]),
     ("Durable", &["KeepsMessages", "MayLoseMessages"]),
     ("Secured", &["Authenticated", "Protected", "PartlyOpen", "Securing", "SecretMissing", "SecretUnusable"]),
     (
@@ -248,7 +249,7 @@ impl Reason {
 }
 
 /// Reasons that appear outside conditions, and where.
-const ELSEWHERE: [(&str, &str); 20] = [
+const ELSEWHERE: [(&str, &str); 21] = [
     ("ConsumerLag", "the alert `GantryConsumerLag`"),
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, a broker's status message"),
@@ -258,6 +259,7 @@ const ELSEWHERE: [(&str, &str); 20] = [
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
     ("GatewayFull", "the alert `GantryGatewayFull`"),
     ("GatewaySendsFail", "the alert `GantryGatewaySendsFail`"),
+    ("LogHeld", "the alert `GantryLogHeld`, `gantry status`, `gantry disks`, a broker's status message"),
     ("LogRepaired", "events, `gantry status`, a broker's status message"),
     ("MqttLeaseExpired", "the alert `GantryMqttLeaseExpired`"),
     (
@@ -467,10 +469,10 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "DeadLetters",
         "A consumer group failed on messages in every attempt, by default with 16 retries. These messages are kept in the \
-         dead-letter queue `%DLQ%GROUP`, with the normal retention time, and are not delivered.",
+         dead-letter queue `%DLQ%GROUP` until they are resent or deleted, and are not delivered.",
         "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The \
          consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the \
-         messages.",
+         messages. `gantry dead-letters delete GROUP` deletes them.",
     ),
     entry(
         "Degraded",
@@ -486,11 +488,11 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "DeletedUnread",
-        "Retention has deleted messages before a consumer group consumed them. They expired, or the disk was nearly \
-         full. The consumer group continues after them, so its lag does not show the loss.",
+        "Retention has deleted messages before a consumer group consumed them. The manifest allows that, with \
+         `whenFull: DeleteOldest` or a topic's own retention, or the group had stopped reading the topic. The consumer group continues after them, so its lag does not show the loss.",
         "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or \
          [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and \
-         consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used.",
+         remove `brokers.storage.whenFull: DeleteOldest`. Delete a consumer group that is no longer used.",
     ),
     entry(
         "Deleting",
@@ -639,6 +641,14 @@ pub const MANUAL: &[Reason] = &[
          them. If no replica has a good copy, let each consumer group read up to the named messages, then skip them \
          with `gantry group reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last \
          named offset plus one.",
+    ),
+    entry(
+        "LogHeld",
+        "Messages are older than their retention time, and stay because a consumer group or an MQTT session has not read \
+         them. All later messages stay too, so the disk fills, and the broker then rejects sends. With an archive, the \
+         archive grows instead. Nothing is lost.",
+        "The message names the consumer group. Start its consumers. If it does not need these messages, run `gantry group \
+         skip GROUP`. If it is unused, run `gantry group delete GROUP`. `gantry disks` shows how much time is left.",
     ),
     entry(
         "LogIncomplete",
@@ -1135,7 +1145,7 @@ kubectl get pods -n gantry-system
 ";
 
 /// The question that each condition addresses, for the troubleshooting page.
-const QUESTIONS: [(&str, &str); 17] = [
+const QUESTIONS: [(&str, &str); 18] = [
     ("SpecAccepted", "Can the manifest be applied?"),
     (
         "Ready",
@@ -1154,6 +1164,10 @@ const QUESTIONS: [(&str, &str); 17] = [
         "Are the replicas of each broker group, and the controllers, spread over zones? Only if nodes have zones",
     ),
     ("ScaleIn", "Have the surplus broker groups been removed? Only after a scale-in was requested"),
+    (
+        "LogHeld",
+        "Do unread messages stay beyond their retention time, and fill the storage? Absent otherwise",
+    ),
     ("StorageResized", "Are the volumes as large as the manifest says?"),
     (
         "Durable",

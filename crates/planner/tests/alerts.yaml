@@ -54,6 +54,19 @@ tests:
       value: 1
   - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
     eval_time: 135m
+- name: a group that holds the log alerts until it has caught up
+  interval: 1m
+  input_series:
+  - series: gantry_broker_log_held{namespace="default",pod="orders-broker-0-0",group="billing",topic="Orders"}
+    values: 1+0x10
+  promql_expr_test:
+  - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
+    eval_time: 2m
+    exp_samples:
+    - labels: ALERTS{alertname="GantryLogHeld",alertstate="firing",group="billing",namespace="default",rocketmq_cluster="orders",severity="warning",topic="Orders"}
+      value: 1
+  - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
+    eval_time: 20m
 - name: a group that fails on everything is told of, one that fails on some or on one message is not
   interval: 1m
   input_series:

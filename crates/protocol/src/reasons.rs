@@ -2,8 +2,10 @@
 //!
 //! Each is sent as a typed value next to its English text. Readers use the value, and accept one that they do not know.
 
+mod holder;
 mod rejection;
 mod warning;
 
+pub use holder::Holder;
 pub use rejection::Rejection;
 pub use warning::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};

@@ -2,6 +2,8 @@
 //! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too:
 //! those that are consumed or, if the policy allows it, all but the last. Does no I/O.
 
+use protocol::bodies::disk_usage::Released;
+
 /// When segments are deleted and when sends are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RetentionPolicy {
@@ -13,8 +15,8 @@ pub struct RetentionPolicy {
     pub max_used_percent: u8,
     /// Disk usage at which unexpired segments are deleted, oldest first (`diskSpaceCleanForciblyRatio`).
     pub force_percent: u8,
-    /// Whether `force_percent` also applies to unread messages (`cleanFileForciblyEnable`). If not, they fill the disk
-    /// until sends are rejected.
+    /// Whether unread messages are deleted too, when they expire or at `force_percent` (`cleanFileForciblyEnable`). If
+    /// not, only [`Released`] segments are deleted, and the rest fills the disk until sends are rejected.
     pub deletes_unexpired: bool,
     /// Disk usage at which sends are rejected (`diskSpaceWarningLevelRatio`).
     pub reject_percent: u8,
@@ -63,8 +65,17 @@ pub struct Protected {
     pub hold: u64,
     /// What the other replicas need.
     pub keep: Keep,
-    /// The physical offset of the first message that may be unread.
-    pub unread: u64,
+    /// What the readers no longer need.
+    pub released: Released,
+}
+
+/// When expired segments are deleted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Timing {
+    /// At the configured hours, or when the disk fills.
+    WhenDue,
+    /// At any hour, and also if the master still has them.
+    Now,
 }
 
 /// Maximum segments deleted per pass, as in Java RocketMQ. Passes are 10 s apart.
@@ -106,12 +117,12 @@ pub fn decide_removal(
     used_percent: u8,
     policy: &RetentionPolicy,
 ) -> Vec<u64> {
-    let Protected { hold, keep, unread } = protected;
+    let Protected { hold, keep, released } = protected;
     let may_delete_unread = policy.deletes_unexpired && keep != Keep::Unexpired;
     let early_end = if may_delete_unread && used_percent >= policy.force_percent {
         u64::MAX
     } else if used_percent >= policy.consumed_percent() {
-        unread
+        released.consumed_end
     } else {
         0
     };
@@ -131,7 +142,9 @@ pub fn decide_removal(
     }
 
     let kept_from = if let Keep::From(begin) = keep { begin } else { u64::MAX };
-    let expired = removable.take_while(|s| s.end <= kept_from && s.is_expired(now_ms, policy));
+    let expirable_end =
+        if policy.deletes_unexpired { kept_from } else { kept_from.min(released.expirable_end) };
+    let expired = removable.take_while(|s| s.end <= expirable_end && s.is_expired(now_ms, policy));
     expired.take(MAX_REMOVALS).map(|s| s.base).collect()
 }
 
@@ -164,7 +177,7 @@ mod tests {
             .zip(0..)
             .map(|(h, base)| SegmentInfo { base, end: base + 1, last_store_time: day - h * HOUR })
             .collect();
-        let free = Protected { hold: u64::MAX, keep: Keep::Nothing, unread: 0 };
+        let free = Protected { hold: u64::MAX, keep: Keep::Nothing, released: Released::default() };
         let cases: [(&str, i64, u8, &[u64]); 6] = [
             ("not the hour", day, 50, &[]),
             ("the hour", day + 4 * HOUR, 50, &[0, 1]),
@@ -181,11 +194,15 @@ mod tests {
         assert_eq!(held(1, 50), [0], "held segments do not expire");
         assert_eq!(held(0, 99), [] as [u64; 0], "held segments survive a full disk");
         let rejecting = RetentionPolicy { deletes_unexpired: false, ..policy.clone() };
-        let full = decide_removal(&sealed, free, day, 99, &rejecting);
-        assert_eq!(full, [0, 1], "a full disk takes only what has expired");
+        let full = |expirable_end| {
+            let released = Released { consumed_end: 0, expirable_end };
+            decide_removal(&sealed, Protected { released, ..free }, day, 99, &rejecting)
+        };
+        assert_eq!(full(1), [0], "unread messages do not expire");
+        assert_eq!(full(4), [0, 1], "a full disk takes only what has expired");
 
         let early = |protected, used| decide_removal(&sealed[2..], protected, day, used, &rejecting);
-        let consumed = Protected { unread: 3, ..free };
+        let consumed = Protected { released: Released::before(3), ..free };
         assert_eq!(early(consumed, 84), [2], "and what is consumed");
         assert_eq!(early(Protected { keep: Keep::From(0), ..consumed }, 85), [2]);
         assert_eq!(
@@ -198,7 +215,7 @@ mod tests {
         assert_eq!(spared, [] as [u64; 0], "unread messages stay while another replica has room");
         let kept = [
             ("there is room", consumed, 83),
-            ("unread", Protected { unread: 2, ..free }, 99),
+            ("unread", Protected { released: Released::before(2), ..free }, 99),
             ("scheduled", Protected { hold: 2, ..consumed }, 99),
         ];
         for (why, protected, used) in kept {

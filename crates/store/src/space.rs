@@ -4,10 +4,11 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use protocol::bodies::disk_usage::Released;
 use tracing::{info, warn};
 
 use crate::disk;
-use crate::retention::{self, Keep, Protected, RetentionPolicy, SegmentInfo};
+use crate::retention::{self, Keep, Protected, SegmentInfo, Timing};
 use crate::segment::{self, Segment};
 use crate::store::Store;
 
@@ -22,14 +23,12 @@ impl Store {
             warn!("sync the checksums of the commit log: {e}");
         }
 
-        let keep = *self.keep.lock();
-        self.remove_by(now_ms, keep, 0, || self.retention.lock().clone());
+        self.remove_released(now_ms, Released::default(), Timing::WhenDue);
     }
 
-    /// Returns whether only [`Store::remove_consumed`] can free space before segments expire, and may soon have to.
-    pub fn awaits_consumers(&self) -> bool {
-        let deletes_unexpired = self.retention.lock().deletes_unexpired;
-        !deletes_unexpired && !self.has_room(0)
+    /// Returns whether segments are deleted only by [`Store::remove_released`].
+    pub fn keeps_unread(&self) -> bool {
+        !self.retention.lock().deletes_unexpired
     }
 
     /// Returns whether the disk is so full that unexpired segments should be deleted.
@@ -37,21 +36,52 @@ impl Store {
         self.pressure_percent() >= self.retention.lock().consumed_percent()
     }
 
-    /// Like [`Store::enforce_retention`], but while the store [needs space](Store::needs_space), it also deletes
-    /// unexpired segments before the physical offset `unread`. Blocks on disk I/O.
-    pub fn remove_consumed(&self, now_ms: i64, unread: u64) {
-        let keep = *self.keep.lock();
-        self.remove_by(now_ms, keep, unread, || self.retention.lock().clone());
-    }
-
-    /// Deletes expired segments regardless of the hour. Blocks on disk I/O.
+    /// Deletes expired segments regardless of the hour and of their readers. Blocks on disk I/O.
     pub fn remove_expired(&self, now_ms: i64) {
-        let any_hour =
-            || RetentionPolicy { delete_hours: (0..24).collect(), ..self.retention.lock().clone() };
-        self.remove_by(now_ms, Keep::Nothing, 0, any_hour);
+        self.remove_released(now_ms, Released { consumed_end: 0, expirable_end: u64::MAX }, Timing::Now);
     }
 
-    fn remove_by(&self, now_ms: i64, keep: Keep, unread: u64, policy: impl Fn() -> RetentionPolicy) {
+    /// Returns the end of the segments that [`Store::remove_released`] would delete first, or 0 if there are none.
+    pub fn removable_end(&self, now_ms: i64, released: Released, timing: Timing) -> u64 {
+        let removable = self.decide_removal(&self.sealed_segments(now_ms), now_ms, released, timing);
+        removable.last().map_or(0, |base| base + self.segment_bytes())
+    }
+
+    /// Returns the end of the oldest segments whose retention time has passed, or 0 if there are none.
+    pub fn expired_end(&self, now_ms: i64) -> u64 {
+        let policy = self.retention.lock().clone();
+        let sealed = self.sealed_segments(now_ms);
+        sealed.iter().take_while(|s| s.is_expired(now_ms, &policy)).last().map_or(0, |s| s.end)
+    }
+
+    /// Returns the start of the segment that has a physical offset. An offset before the log is returned as it is.
+    pub fn segment_start(&self, physical: u64) -> u64 {
+        physical - physical.saturating_sub(self.begin()) % self.segment_bytes()
+    }
+
+    fn decide_removal(
+        &self,
+        sealed: &[SegmentInfo],
+        now_ms: i64,
+        released: Released,
+        timing: Timing,
+    ) -> Vec<u64> {
+        let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
+        let mut policy = self.retention.lock().clone();
+        let mut keep = *self.keep.lock();
+        if timing == Timing::Now {
+            policy.delete_hours = (0..24).collect();
+            keep = Keep::Nothing;
+        }
+
+        let protected = Protected { hold, keep, released };
+        retention::decide_removal(sealed, protected, now_ms, self.pressure_percent(), &policy)
+    }
+
+    /// Like [`Store::enforce_retention`], but also deletes what the readers have released: expired segments, and consumed
+    /// ones while the store [needs space](Store::needs_space). Blocks on disk I/O.
+    pub fn remove_released(&self, now_ms: i64, released: Released, timing: Timing) {
+        let policy = || self.retention.lock().clone();
         let _guard = self.maintenance.lock();
         self.seal_pending_locked();
 
@@ -64,16 +94,9 @@ impl Store {
 
         for _ in 0..retention::MAX_REMOVALS {
             let used = self.used_percent();
-            let hold = self.hold.load(Ordering::Relaxed).min(self.archive_hold.load(Ordering::Relaxed));
             let policy = policy();
             let sealed = self.sealed_segments(now_ms);
-            let removable = retention::decide_removal(
-                &sealed,
-                Protected { hold, keep, unread },
-                now_ms,
-                self.pressure_percent(),
-                &policy,
-            );
+            let removable = self.decide_removal(&sealed, now_ms, released, timing);
             if removable.is_empty() {
                 return;
             }

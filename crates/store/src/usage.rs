@@ -52,6 +52,8 @@ impl Store {
             archived_end: Some(self.archive_hold.load(Ordering::Relaxed)).filter(|end| *end != u64::MAX),
             is_archive_behind: false,
             is_oldest_pinned: !sealed.is_empty() && self.is_oldest_pinned(),
+            is_consumed: false,
+            holder: None,
         })
     }
 

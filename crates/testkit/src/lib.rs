@@ -18,6 +18,7 @@ pub mod kubernetes;
 pub mod light;
 pub mod ports;
 pub mod random;
+pub mod retention;
 pub mod s3;
 pub mod segments;
 pub mod timed;

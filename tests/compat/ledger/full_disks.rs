@@ -38,8 +38,7 @@ fn full_disks_stop_only_the_producers_and_only_until_the_consumers_catch_up() {
     }
 }
 
-/// Begins the log with a quarter of a disk. Only that can be freed later, because the application's dead letters stay
-/// unread.
+/// Begins the log with a quarter of a disk. That can be freed later, whatever the application has read.
 fn send_backlog(addresses: &Addresses) {
     let run = |arguments: &[&str]| {
         output(Command::new(gantry()).args(arguments).args(["-n", &addresses.name_servers]))

@@ -314,10 +314,24 @@ fn dead_letters_are_listed_and_resent_once_with_any_member_down() {
     assert_eq!(resend(""), [("sent_before".to_owned(), 10)].into());
     assert_eq!([cli.json("consume orders").len(), cli.json("consume bills").len()], [12, 8]);
     // A dead letter whose topic was deleted is not resent: an administrator must decide.
+    let bill = &cli.json("produce bills --body late")[0];
+    let bill = &cli.json(&format!("message show {}", text(&bill["id"])))[0];
+    send_back(&mut cli.master_of(bill), bill["log_offset"].as_i64().expect("a position"), "-1");
+    // That also deletes the resent copies, so only the brokers' marks show which dead letters were resent.
     cli.run_ok("topic delete bills");
     let (status, stdout, stderr) = cli.run("dead-letters resend billing");
     assert_eq!((status, stderr.starts_with("gantry: some letters cannot be sent")), (1, true), "{stderr}");
-    assert!(stdout.ends_with("; 6 had been before\n4 cannot be: topic bills does not exist\n"), "{stdout}");
+    assert!(stdout.ends_with("; 10 had been before\n1 cannot be: topic bills does not exist\n"), "{stdout}");
+
+    assert_eq!(
+        cli.run_ok("dead-letters delete billing --dry-run"),
+        "would delete 11 dead letters of group billing\n"
+    );
+    let refused = cli.run_failing("dead-letters delete billing");
+    assert!(refused.contains("confirm with --yes"), "{refused}");
+    assert_eq!(listed(), (Some(11), Some(10)));
+    assert_eq!(cli.json("dead-letters delete billing --yes")[0]["letters"], 11);
+    assert_eq!([cli.json("dead-letters list").len(), cli.json("dead-letters show billing").len()], [0, 0]);
 }
 
 #[test]

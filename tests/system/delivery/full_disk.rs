@@ -6,6 +6,7 @@ use std::fs;
 
 use protocol::codes::ResponseCode;
 use serde_json::Value;
+use testkit::retention::DELETE_OLDEST;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::filler::Filler;
@@ -56,7 +57,7 @@ fn a_broker_that_keeps_unexpired_messages_rejects_sends_instead() {
 
 #[test]
 fn messages_that_are_deleted_unread_stay_counted_when_the_consumers_have_moved_on() {
-    let (cluster, mut wire) = start(&[]);
+    let (cluster, mut wire) = start(&[DELETE_OLDEST]);
     let body = "x".repeat(MESSAGE_BYTES);
     (0..100).for_each(|_| _ = wire.send(&body, ""));
     let data = cluster.data();

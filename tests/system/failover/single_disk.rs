@@ -9,6 +9,7 @@ use protocol::bodies::controller_status::ControllerCommand;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use testkit::retention::DELETE_OLDEST;
 use testkit::timed::is_timed;
 use testkit::wait::until;
 use tests::connection::Connection;
@@ -257,6 +258,7 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
         ("mappedFileSizeCommitLog", "131072"),
         ("maxMessageSize", "8192"),
         ("diskSpaceCleanForciblyRatio", "96"),
+        DELETE_OLDEST,
     ];
     // On a busy machine, a failover before the disk is full could elect the slave under test.
     let controller_config = &[("electionTimeoutMillis", "300000")];
@@ -347,7 +349,8 @@ fn without_a_copy_a_consumer_gets_an_error_and_the_messages_are_named() {
 
 #[test]
 fn without_a_copy_a_new_member_catches_up_when_the_damaged_segment_has_expired() {
-    let setup = Setup { members: 2, config: UNCACHED, own_clocks: true, ..Setup::default() };
+    let config = &[UNCACHED, &[DELETE_OLDEST]].concat();
+    let setup = Setup { members: 2, config, own_clocks: true, ..Setup::default() };
     let idle = IdleGroup::start(&setup, 300);
     let group = &idle.group;
     let master = idle.master();
@@ -443,7 +446,7 @@ fn a_group_whose_disks_are_all_full_elects_a_master() {
 fn after_a_restart_with_full_disks_an_overdue_delayed_message_is_delivered_and_sends_resume() {
     let limits = ["diskMaxUsedSpaceRatio", "diskSpaceCleanForciblyRatio", "diskSpaceWarningLevelRatio"]
         .map(|key| (key, "92"));
-    let config = &[CONFIG, &limits, &[("messageDelayLevel", "1h")]].concat();
+    let config = &[CONFIG, &limits, &[("messageDelayLevel", "1h"), DELETE_OLDEST]].concat();
     let idle = IdleGroup::start(&Setup { config, own_clocks: true, ..Setup::default() }, 0);
     let group = &idle.group;
     succeed(&idle.master().addr(), |talk| pending_messages::put(talk, "Delayed", 0, "DELAY\u{1}1\u{2}"));

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::Write;
 
 use mqtt_proto::v5::Packet;
+use testkit::retention::DELETE_OLDEST;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::gateway::Gateway;
@@ -25,8 +26,12 @@ const SEGMENT_BYTES: usize = 256 << 10;
 fn sessions_and_retained_messages_outlive_retention_and_old_segments_are_deleted() {
     let hours = Vec::from_iter((0..24).map(|hour| format!("{hour:02}"))).join(";");
     let segment = SEGMENT_BYTES.to_string();
-    let config =
-        &[("fileReservedTime", "1"), ("deleteWhen", &*hours), ("mappedFileSizeCommitLog", &*segment)];
+    let config = &[
+        ("fileReservedTime", "1"),
+        ("deleteWhen", &*hours),
+        ("mappedFileSizeCommitLog", &*segment),
+        DELETE_OLDEST,
+    ];
     let group = Group::start(&Setup { members: 2, config, own_clocks: true, ..Setup::default() });
     let master = || group.broker(group.wait_healthy());
     let connect = || changed(persistent("device"), |c| c.properties.session_expiry_interval = Some(86_400));

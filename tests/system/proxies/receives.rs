@@ -8,6 +8,7 @@ use protocol::properties::names;
 use proxy::v2::telemetry_command::Command;
 use proxy::v2::{ClientType, ReceiveMessageRequest, TelemetryCommand};
 use serde_json::json;
+use testkit::retention::DELETE_OLDEST;
 use testkit::wait::{DEADLINE, asynchronous, until};
 use tests::connection::Connection;
 use tokio::task::JoinSet;
@@ -104,7 +105,10 @@ async fn a_lite_consumer_gets_messages_of_any_master_and_notifications_at_the_pr
 
 /// Starts masters whose clocks differ by hours. Each has deleted the first messages of T, which now ends with `last`.
 fn start_with_expired_messages() -> Fixture {
-    let fixture = Fixture::start_with(|master| master.set_clock(-5 * 86_400));
+    let fixture = Fixture::start_with(|master| {
+        master.set_clock(-5 * 86_400);
+        master.set(DELETE_OLDEST.0, DELETE_OLDEST.1);
+    });
     fixture.create_topic("T", "NORMAL");
     for (master, ahead_s) in [0, -7200, 7200].into_iter().enumerate() {
         (0..20).for_each(|_| fixture.send(master, "T", &"x".repeat(10_000)));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use testkit::retention::DELETE_OLDEST;
 use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
@@ -20,6 +21,7 @@ fn slave_behind_the_masters_retention_resets_its_log_and_warns() {
             ("diskMaxUsedSpaceRatio", "40"),
             ("diskSpaceCleanForciblyRatio", "50"),
             ("diskSpaceWarningLevelRatio", "90"),
+            DELETE_OLDEST,
         ],
         ..Setup::pair()
     });

@@ -390,6 +390,8 @@ mod tests {
         assert_eq!(c.live.name_servers, ["a:1", "b:2"]);
         assert_eq!((c.listen_port, c.default_queues, c.max_message_size), (10911, 8, 4 << 20));
         assert_eq!((c.ha.listen_port, c.live.in_sync_replicas, c.live.slave_read), (10912, 1, false));
-        assert_eq!(c.store().retention, store::retention::RetentionPolicy::default());
+        let keeps_unread =
+            store::retention::RetentionPolicy { deletes_unexpired: false, ..Default::default() };
+        assert_eq!(c.store().retention, keeps_unread);
     }
 }

@@ -14,7 +14,8 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use parking_lot::Mutex;
 use protocol::bodies::read_history::ReadHistory;
 use protocol::bodies::subscriptions::{
-    LossCount, Losses, StartTime, Subscription, SubscriptionCursor, SubscriptionPage, SubscriptionQuery,
+    LossCount, Losses, ResentLetters, StartTime, Subscription, SubscriptionCursor, SubscriptionPage,
+    SubscriptionQuery,
 };
 use remoting::shares::{self, Shares};
 
@@ -95,6 +96,18 @@ impl Subscriptions {
         let inner = self.inner.lock();
         let started = inner.of_topic(topic).filter(|(_, entry)| entry.subscription.start.is_some());
         started.map(|(key, _)| key[topic.len() + 1..].to_owned()).collect()
+    }
+
+    /// Returns every group that has an entry for a topic, and whether it has a start time.
+    pub fn groups_of(&self, topic: &str) -> Vec<(String, bool)> {
+        let inner = self.inner.lock();
+        let group = |key: &str| key[topic.len() + 1..].to_owned();
+        inner.of_topic(topic).map(|(key, entry)| (group(key), entry.subscription.start.is_some())).collect()
+    }
+
+    /// Changes which dead letters of a topic count as resent.
+    pub fn edit_resent(&self, group: &str, topic: &str, change: impl FnOnce(&mut ResentLetters)) {
+        self.inner.lock().edit(&key(topic, group), |subscription| change(&mut subscription.resent));
     }
 
     /// Changes the read history, which starts as `initial`.

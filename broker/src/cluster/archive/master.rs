@@ -206,6 +206,11 @@ impl Master for Writing<'_> {
         archive_retention::retention(self.context)
     }
 
+    fn holds_unread(&self, topic: &str) -> bool {
+        let config = self.context.topics.get(topic);
+        config.is_some_and(|config| archive_retention::holds_unread(self.context, &config))
+    }
+
     fn snapshot(&self) -> io::Result<(Snapshot, Tables)> {
         *self.checked.lock() = (tables::sealing_secret(self.context), Instant::now());
         Ok(blocking(|| tables::snapshot(self.context, self.group.codec().encrypts())))

@@ -10,6 +10,7 @@ use crate::log::archive::View;
 use crate::log::cursor::first_entry;
 use crate::messaging::mqtt::Unread;
 use crate::messaging::pop_state::checkpoint::snapshot_position;
+use crate::messaging::reads::carried;
 use crate::messaging::retention::first_pending;
 
 /// Returns the start of the first segment that a new replica needs. It reads older messages from packs. May block on disk
@@ -50,6 +51,11 @@ fn first_needed(context: &ArchiveContext) -> io::Result<u64> {
     // An administrator may resume a discarded half message, which is read only from disk.
     if let Some(queue) = store.queue(CHECK_MAX_TIME_TOPIC, 0) {
         first = first_entry(&queue, 0)?.map_or(first, |entry| entry.physical.min(first));
+    }
+
+    // Dead letters that are older than the archive are only in these copies.
+    if let Some(copies) = carried::copies(store) {
+        first = first_entry(&copies, 0)?.map_or(first, |entry| entry.physical.min(first));
     }
 
     // After a failover, running consumers should not depend on the storage unless they already do.

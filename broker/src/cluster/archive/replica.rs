@@ -63,11 +63,17 @@ impl Replica for ArchiveContext {
 
     fn reset(&self, begin: u64) -> io::Result<()> {
         self.store.hold_from(0);
+        self.holds.set_standby_start(0);
         followed_log::reset_log(self, self.role.link(), begin)
     }
 
     fn install(&self, snapshot: &Snapshot, content: &Tables) -> io::Result<()> {
-        blocking(|| tables::install(self, snapshot, content))
+        blocking(|| tables::install(self, snapshot, content))?;
+        // A copy of a cluster cannot read the archive that it comes from.
+        if self.live.load().archive.location.is_set() {
+            self.holds.set_standby_start(snapshot.needed);
+        }
+        Ok(())
     }
 
     fn start_idle_queues(&self, next_offsets: &[(String, u32, u64)]) -> io::Result<()> {

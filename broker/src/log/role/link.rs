@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use protocol::bodies::disk_usage::Released;
 use replication::{ProgressSnapshot, SlaveProgress};
 use store::Store;
 use store::retention::Keep;
@@ -24,6 +26,8 @@ pub struct SlaveLink {
     pub applied: Applied,
     pub(crate) counts: Counts,
     master_begin: AtomicU64,
+    /// What the master has last said about its readers.
+    released: Mutex<Released>,
 }
 
 /// Addresses, connectivity and readiness of the link.
@@ -70,6 +74,7 @@ impl SlaveLink {
             applied: Applied::default(),
             counts: Counts::default(),
             master_begin: AtomicU64::new(u64::MAX),
+            released: Mutex::default(),
         })
     }
 
@@ -77,6 +82,7 @@ impl SlaveLink {
     pub(crate) fn reset(&self) {
         self.applied.set_synced_to(0);
         self.master_begin.store(u64::MAX, Ordering::Relaxed);
+        self.on_released(None);
         self.change(|state| *state = LinkState::unknown());
     }
 
@@ -126,6 +132,19 @@ impl SlaveLink {
         if is_elected {
             store.set_keep(Keep::From(begin));
         }
+    }
+
+    /// Records how much of the log the master's readers have released. An earlier release, a Java master and one that
+    /// deletes unread messages report nothing.
+    pub(crate) fn on_released(&self, released: Option<Released>) {
+        *self.released.lock() = released.unwrap_or_default();
+    }
+
+    /// Returns how much of the log this slave may delete. That is at least what its master has deleted.
+    pub fn released(&self) -> Released {
+        let begin = self.master_begin().unwrap_or(0);
+        let Released { consumed_end, expirable_end } = *self.released.lock();
+        Released { consumed_end: consumed_end.max(begin), expirable_end: expirable_end.max(begin) }
     }
 
     /// Triggers the slave to re-evaluate its master's address.

@@ -1,5 +1,5 @@
 //! Asks the home group how far persistent sessions have read this broker group's log. Sessions read only from disk, so a
-//! log that starts from the archive must begin before that, and a full disk must keep the rest.
+//! log that starts from the archive must begin before that, and retention must keep the rest.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -53,13 +53,15 @@ impl Home {
     }
 }
 
-/// Keeps the result current while this broker has an archive or a filling disk, until it is cancelled.
+/// Keeps the result current while this broker has an archive or segments that wait for their readers, until it is cancelled.
 pub async fn run(context: &MqttContext, peers: &Peers) {
     *context.mqtt.remote_unread.lock() = Unread::Unknown;
 
     let mut home = Home::load(context);
     loop {
-        let is_needed = context.live.load().archive.location.is_set() || context.store.awaits_consumers();
+        let store = &context.store;
+        let awaits_readers = store.keeps_unread() && store.segment_start(store.written()) > 0;
+        let is_needed = context.live.load().archive.location.is_set() || awaits_readers;
         // A session that subscribes after this round starts there, or later.
         let end = context.store.readable_end();
         let groups = if is_needed { peers.groups(context).await } else { None };
@@ -68,13 +70,13 @@ pub async fn run(context: &MqttContext, peers: &Peers) {
             Some(groups) => round(context, peers, groups, end, &mut home).await,
             None => None,
         };
-        if context.store.awaits_consumers() {
+        if awaits_readers {
             Home::save(context, home.as_ref());
         }
 
         *context.mqtt.remote_unread.lock() = unread.unwrap_or(Unread::Unknown);
         // While the disk needs space, each result lets it delete more.
-        let is_urgent = context.store.needs_space() && context.store.awaits_consumers();
+        let is_urgent = awaits_readers && store.needs_space();
         sleep(periods * if unread.is_some() && !is_urgent { INTERVAL } else { RETRY_DELAY }).await;
     }
 }

@@ -254,12 +254,17 @@ fn compaction_releases_the_old_log_once_its_copies_are_durable() {
 #[test]
 fn a_session_holds_the_log_before_it_has_recorded_a_position() {
     let mut home = Home::new(&[]);
-    let holder = |home: &Home| unread::first(&home.broker).unwrap().map(|it| (it.physical, it.holder));
+    let holder = |home: &Home| {
+        let survey = unread::survey(&home.broker, &mut unread::Abandonment::default(), 0).unwrap();
+        survey.awaited.into_iter().chain(survey.unexpired).min().map(|it| (it.physical, it.holder))
+    };
     home.write(0, vec![connect(1, "a", "", "")]);
     assert_eq!(holder(&home), None);
 
     // A shared subscription is a consumer group, and does not move the session's position.
-    for (filter, expected) in [("$share/g/t/#", None), ("t/#", Some((0, unread::Holder::MqttSession)))] {
+    for (filter, expected) in
+        [("$share/g/t/#", None), ("t/#", Some((0, protocol::reasons::Holder::MqttSession)))]
+    {
         let subscription = Box::new(Subscription { filter: filter.into(), ..Subscription::default() });
         home.write(0, vec![Entry { connection: 1, action: Action::Subscribe { subscription } }]);
         assert_eq!(holder(&home), expected, "{filter}");

@@ -28,6 +28,16 @@ pub fn hours(catalog: &Catalog, topic: &TopicConfig) -> u32 {
     }
 }
 
+/// Returns whether all archived messages of a topic stay, because it may have unread ones that are older than its retention.
+/// A retention that the topic names is obeyed.
+pub fn holds_unread(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    let is_held = || {
+        let findings = catalog.holds.findings(&catalog.store);
+        findings.is_none_or(|found| found.held_in_archive.contains(topic.topic_name.as_str()))
+    };
+    catalog.store.keeps_unread() && !topic.is_lite() && retention_hours(topic).is_none() && is_held()
+}
+
 /// Rejects a retention that would have no effect. One that the topic already has stays valid without an archive.
 pub fn check_topic(catalog: &Catalog, topic: &TopicConfig) -> Result<(), ResponseError> {
     let Some(hours) = retention_hours(topic) else { return Ok(()) };

@@ -19,9 +19,9 @@ use crate::messaging::transactions::{intervene, listing};
 use crate::messaging::{lite, mqtt};
 use crate::server::connection::subscription_wait;
 use crate::server::handlers::admin::{
-    cleaning, connections, consumers, deletion_lists, disk, find_messages, groups, ha, lag_list,
-    lag_remedies, message_state, messages, offsets, queue_layouts, queues, replication, runtime, settings,
-    stats, topics, unsupported, users,
+    cleaning, connections, consumers, dead_letters, deletion_lists, disk, find_messages, groups, ha,
+    lag_list, lag_remedies, message_state, messages, offsets, queue_layouts, queues, replication, runtime,
+    settings, stats, topics, unsupported, users,
 };
 use crate::server::handlers::{
     clients, consumer_offset, lock_queues, queue_offset, recall_message, resend, resolved_transactions,
@@ -330,6 +330,14 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             offsets::copy(broker, &decode(frame)?)?;
             after_replication(HandlerResult::success())
         }
+        RequestCode::DELETE_DEAD_LETTERS => {
+            blocking(|| dead_letters::delete(broker, &decode(frame)?))?;
+            after_replication(HandlerResult::success())
+        }
+        RequestCode::MARK_DEAD_LETTER_RESENT => {
+            blocking(|| dead_letters::mark_resent(broker, &decode(frame)?))?;
+            HandlerResult::success()
+        }
         RequestCode::SKIP_MESSAGE => {
             blocking(|| lag_remedies::skip_message(broker, &decode(frame)?))?;
             after_replication(HandlerResult::success())
@@ -364,7 +372,10 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         RequestCode::GET_MESSAGE_STATE => HandlerResult::body(&message_state::get(request, &decode(frame)?)?),
         RequestCode::VIEW_MESSAGE_BY_ID => HandlerResult::bytes(messages::view(request, &decode(frame)?)?),
 
-        RequestCode::GET_BROKER_RUNTIME_INFO => HandlerResult::body(&blocking(|| runtime::info(broker))),
+        RequestCode::GET_BROKER_RUNTIME_INFO => {
+            runtime::note_wanted_end(broker, frame);
+            HandlerResult::body(&blocking(|| runtime::info(broker)))
+        }
         RequestCode::VIEW_BROKER_STATS_DATA => HandlerResult::body(&stats::view(broker, &decode(frame)?)?),
         RequestCode::UPDATE_BROKER_CONFIG => {
             settings::update(broker, raw_body)?;
@@ -391,7 +402,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
             }
         }
         RequestCode::DELETE_EXPIRED_COMMITLOG => {
-            cleaning::delete_expired(broker);
+            cleaning::delete_expired(broker)?;
             HandlerResult::success()
         }
         // Nothing to do: index entries are deleted with their segment, and queues with their topic.

@@ -4,6 +4,7 @@ mod attributes;
 pub mod cleaning;
 pub mod connections;
 pub mod consumers;
+pub mod dead_letters;
 pub mod deletion_lists;
 pub mod disk;
 pub mod find_messages;

@@ -35,6 +35,8 @@ pub fn refresh(broker: &Broker, now_ms: i64) {
 
     if broker.role.is_master() {
         warnings.extend(deleted_unread(broker, now_ms));
+        let findings = broker.holds.findings(&broker.store).unwrap_or_default();
+        warnings.extend(findings.overdue.first().map(|holder| Warning::LogHeld { holder: holder.clone() }));
     }
 
     // Each member has its own disk.

@@ -224,6 +224,8 @@ requests! {
     // Consumer progress, for administrators.
     INVOKE_BROKER_TO_RESET_OFFSET            Broker     Serve     Required     Other     General;
     CLONE_GROUP_OFFSET                       Broker     Serve     Required     Other     General;
+    DELETE_DEAD_LETTERS                      Broker     NoChanges Required     Other     General;
+    MARK_DEAD_LETTER_RESENT                  Broker     NoChanges Required     Other     General;
     SKIP_MESSAGE                             Broker     NoChanges Required     Other     General;
     DELETE_CONSUMER_OFFSETS                  Broker     NoChanges Required     Other     General;
     LIST_CONSUMER_LAG                        Broker     Serve     Never        Other     Statistics;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use daemon::health::Health;
 use daemon::tasks::{Tasks, injection_point};
 use remoting::ticks;
+use store::retention::Timing;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -13,19 +14,22 @@ use crate::base::clock;
 use crate::cluster::{disk_health, repair};
 use crate::log::role::Role;
 use crate::messaging::consumption::backlog;
-use crate::messaging::{full_disk, lite, mqtt, retention, timer};
+use crate::messaging::{lite, mqtt, release, retention, timer};
 use crate::server::broker::Broker;
 use crate::server::connection::{moves, revocation};
+use crate::server::handlers::admin::cleaning;
 use crate::server::metrics;
 use crate::server::request::auth;
 
 /// Interval for expiring inactive clients and sampling rates.
 const CLIENT_SCAN_INTERVAL: Duration = Duration::from_secs(10);
-/// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
-const RETENTION_HOLD_INTERVAL: Duration = Duration::from_secs(10);
-/// Interval for making room on a disk that needs space.
+/// Interval for finding the segments that are no longer needed. Matches the store's retention interval.
+const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
+/// That looks at every subscription, so each pass is followed by a pause of this multiple of its duration, up to a limit.
+const RETENTION_PAUSE_FACTOR: u32 = 100;
+const MAX_RETENTION_PAUSE: Duration = Duration::from_secs(300);
+/// The same while a disk needs space.
 const FULL_DISK_INTERVAL: Duration = Duration::from_secs(1);
-/// That looks at every subscription, so each pass is followed by a pause of this multiple of its duration.
 const FULL_DISK_PAUSE_FACTOR: u32 = 4;
 
 /// Interval for comparing the features in use with those that the store lists.
@@ -146,22 +150,31 @@ async fn replicate_offsets(broker: Arc<Broker>) {
     }
 }
 
-/// Periodically releases to retention the segments that are no longer needed, and more often while the disk needs space.
+/// Periodically deletes the segments that are no longer needed, and more often while a disk needs space.
 async fn release_segments(broker: Arc<Broker>) {
-    let mut updated_at = Instant::now();
+    let mut last_pass: Option<(Instant, Duration)> = None;
     loop {
         ticks::next(FULL_DISK_INTERVAL).await;
-        let began = Instant::now();
-        if broker.store.needs_space() {
-            if let Err(e) = clock::blocking(|| full_disk::make_room(&broker)) {
-                warn!("cannot find the consumed messages, so none are deleted early: {e}");
+        let pause = |took: Duration| {
+            if release::is_urgent(&broker) {
+                (took * FULL_DISK_PAUSE_FACTOR).min(MAX_RETENTION_PAUSE)
+            } else {
+                (took * RETENTION_PAUSE_FACTOR).clamp(RETENTION_INTERVAL, MAX_RETENTION_PAUSE)
             }
-            tokio::time::sleep(began.elapsed() * FULL_DISK_PAUSE_FACTOR).await;
-        } else if updated_at.elapsed() >= RETENTION_HOLD_INTERVAL {
-            updated_at = began;
-            clock::blocking(|| retention::update_hold(&broker));
-            broker.store.explain_fullness(String::new());
+        };
+        if last_pass.is_some_and(|(ended, took)| ended.elapsed() < pause(took)) {
+            continue;
         }
+
+        let began = Instant::now();
+        let released = clock::blocking(|| {
+            retention::update_hold(&broker);
+            cleaning::release_segments(&broker, Timing::WhenDue)
+        });
+        if let Err(e) = released {
+            warn!("cannot find the unread messages, so no segment is deleted: {e}");
+        }
+        last_pass = Some((Instant::now(), began.elapsed()));
     }
 }
 

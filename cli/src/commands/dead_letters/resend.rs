@@ -257,6 +257,9 @@ impl Run<'_> {
         let mut to_send = Vec::new();
         for ((letter, was_resent), prepared) in letters.iter().zip(were_resent).zip(prepared) {
             if was_resent.context("cannot determine whether a dead letter was already resent")? {
+                if !arguments.dry_run {
+                    admin::resend::mark_resent(&resender.search, letter).await;
+                }
                 totals.sent_before += 1;
                 self.print_result(letter, "sent_before", None)?;
                 continue;

@@ -55,7 +55,9 @@ pub(super) fn forecast(usage: &DiskUsage) -> (Forecast, Vec<Note>) {
     let is_pinned = usage.is_oldest_pinned
         && has_reached(usage.early_deletion_percent.unwrap_or(usage.rejection_percent));
     let unarchived = usage.archived_end.filter(|_| usage.is_archive_behind);
-    let held_from = if is_pinned { Some(usage.log_begin) } else { unarchived };
+    // With an archive, unread messages stay there.
+    let is_held = usage.holder.is_some() && usage.archived_end.is_none();
+    let held_from = if is_pinned || is_held { Some(usage.log_begin) } else { unarchived };
 
     let model = rate(usage).map(|rate| Model { usage, rate, held_from });
     let due = |percent| match &model {
@@ -80,6 +82,7 @@ pub(super) fn forecast(usage: &DiskUsage) -> (Forecast, Vec<Note>) {
     let notes = [
         model.is_none().then_some(Note::JustStarted),
         usage.deleted_early_ms.map(|time_ms| Note::DeletedEarly { time_ms }),
+        usage.holder.clone().map(|holder| Note::LogHeld { holder }),
         is_pinned.then_some(Note::PendingMessages),
         unarchived.map(|_| Note::ArchiveBehind),
         usage.archived_end.map(|_| Note::Archived),
@@ -151,7 +154,7 @@ impl Model<'_> {
 
     /// Returns for how long a complete segment is kept while the usage is just below `percent`.
     fn kept_ms(&self, percent: u8) -> f64 {
-        if self.usage.early_deletion_percent.is_some_and(|early| early < percent) {
+        if self.usage.is_consumed || self.usage.early_deletion_percent.is_some_and(|early| early < percent) {
             return 0.0;
         }
         let until_daily_deletion_ms = if percent < self.usage.expiry_percent { 24 * HOUR_MS } else { 0 };
@@ -277,6 +280,16 @@ mod tests {
     #[test]
     fn after_a_restart_only_what_has_happened_is_known() {
         let recent_ends = vec![LogMark { time_ms: 50 * HOUR_MS - 9_999, physical: 50 * GIB }];
+        let keeping_unread =
+            DiskUsage { early_deletion_percent: None, retention_ms: 1000 * HOUR_MS, ..filling() };
+        let rejection = |usage| forecast(&usage).0.rejection;
+        assert_eq!(rejection(DiskUsage { is_consumed: true, ..keeping_unread.clone() }), NotExpected);
+        let holder = protocol::reasons::Holder::MqttSession;
+        let held =
+            DiskUsage { holder: Some(holder.clone()), retention_ms: HOUR_MS, ..keeping_unread.clone() };
+        assert_eq!(forecast(&held).1, [Note::LogHeld { holder }]);
+        assert_eq!(rejection(held), rejection(keeping_unread), "nothing expires");
+
         let restarted = DiskUsage { recent_ends, ..filling() };
         check(restarted.clone(), None, [Unknown; 2], &[Note::JustStarted]);
         check(DiskUsage { volumes: used(90), ..restarted }, None, [Now; 2], &[Note::JustStarted]);

@@ -53,7 +53,9 @@ pub async fn expired_classes<M: Master>(
         let retains = |topic: &&String| {
             existing.contains(topic.as_str())
                 && then.dropped.get(*topic).is_none_or(|end| *end < pack.to)
-                && (is_within(age_then_ms, then.retention.of(topic)) || is_within(age_now_ms, now.of(topic)))
+                && (is_within(age_then_ms, then.retention.of(topic))
+                    || is_within(age_now_ms, now.of(topic))
+                    || writer.master.holds_unread(topic))
         };
         let classes = pack.pack.iter().flat_map(|pack| &pack.classes);
         let keys: Vec<_> = classes.map(|class| (pack.name.clone(), class.class)).collect();

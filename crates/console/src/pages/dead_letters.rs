@@ -34,7 +34,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
     ctx.record_warnings(&all.warnings);
     let page = paged(&ctx.fields, &all.topics, group_of)?;
     let html = html! {
-        p.muted { (t!("Messages for which a consumer group has used up its retries. They are kept until they expire, also after a resend.", "消费失败且超过最大重试次数的消息。即使已经重发，死信消息也会保留到过期为止。")) }
+        p.muted { (t!("Messages for which a consumer group has used up its retries. They are kept until they are deleted, or are resent and then expire.", "消费失败且超过最大重试次数的消息。死信消息会一直保留，直到被删除，或在重发后过期。")) }
         section.card {
             (table(&[t!("Consumer group", "消费者组"), t!("#Messages", "消息数"), t!("#Newest", "最新一条"), t!("#Action", "操作")], t!("No consumer group has dead-letter messages.", "所有消费者组都没有死信消息。"), html! {
                 @for size in &page.rows { tr {
@@ -73,7 +73,10 @@ pub async fn show(ctx: &RequestContext, group: &str) -> Result<Page> {
             t!("#Failures", "失败次数"),
             t!("State", "状态"),
         ],
-        t!("The dead-letter messages of this consumer group have expired.", "该消费者组的死信消息已过期。"),
+        t!(
+            "The dead-letter messages of this consumer group were deleted or have expired.",
+            "该消费者组的死信消息已被删除或已过期。"
+        ),
         html! {
             @for (letter, sent) in &letters { tr {
                 td {

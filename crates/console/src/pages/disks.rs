@@ -6,6 +6,7 @@ use admin::disks::{Disk, Due, Note};
 use admin::format;
 use maud::{Markup, html};
 use protocol::names::is_system_topic;
+use protocol::reasons::Warning;
 use serde_json::json;
 
 use super::{brokers, resource};
@@ -147,6 +148,7 @@ fn note_text(note: &Note) -> Text {
             "The archive is failing or behind, and the forecast assumes that nothing more is archived",
             "归档失败或落后，预测假定不再有消息被归档"
         ),
+        Note::LogHeld { holder } => Text::describe_warning(&Warning::LogHeld { holder: holder.clone() }),
         Note::PendingMessages => t!(
             "Pending delayed or transactional messages keep the oldest file from being deleted",
             "待投递的延时消息或事务消息使最早的文件无法删除"

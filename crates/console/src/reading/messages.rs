@@ -126,8 +126,9 @@ impl Reader {
     pub async fn were_resent(&self, search: &Search, letters: &[Summary]) -> Vec<Result<bool>> {
         let _permit = self.permits.acquire().await;
         pipelined(letters, async |letter| {
-            let found =
-                search.was_resent(&letter.copy_id, &letter.topic, letter.first_topic.as_deref()).await;
+            let Summary { topic, broker, log_offset, copy_id, .. } = letter;
+            let id = admin::search::LetterId { topic, broker, log_offset: *log_offset, copy_id };
+            let found = search.was_resent(id, letter.first_topic.as_deref()).await;
             found.map_err(|unreachable| Problem { may_be_done: false, ..unreachable.into() })
         })
         .await

@@ -2,7 +2,7 @@
 
 use admin::format;
 use admin::health::{BrokerProblem, NoticeCause, Problem};
-use protocol::reasons::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};
+use protocol::reasons::{ClockProblem, Holder, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};
 
 use super::{Text, Translate};
 
@@ -10,6 +10,32 @@ impl Text {
     /// Describes a warning without its reason and its command.
     pub fn describe_warning(warning: &Warning) -> Text {
         Text { english: warning.description(), chinese: description(warning) }
+    }
+}
+
+impl Translate for Holder {
+    fn chinese(&self) -> String {
+        match self {
+            Holder::Group { group, topic } => format!(
+                "消费者组 {group} 尚未消费 {topic} 中最早的消息：请启动其消费者、跳过这些消息（gantry group skip {group} \
+                 --topic {topic}），或删除该消费者组（gantry group delete {group}）"
+            ),
+            Holder::DeadLetters { group } => format!(
+                "无法将消费者组 {group} 的死信移出最早的文件：请重发（gantry dead-letters resend {group}）\
+                 或删除（gantry dead-letters delete {group}）这些死信"
+            ),
+            Holder::MqttSession => {
+                "有持久 MQTT 会话尚未接收最早的消息：请连接其客户端，或删除该会话".to_owned()
+            }
+            Holder::OwnOffsets { group, topic } => {
+                format!("消费者组 {group} 为广播模式或自行保存位点，{topic} 的消息会保留到过期")
+            }
+            Holder::FormerGroup { group, topic } => {
+                format!("消费者组 {group} 已不再消费 {topic}，其未消费的消息会保留到过期")
+            }
+            Holder::NoGroup { topic } => format!("{topic} 中最早的消息没有任何消费者组消费过"),
+            Holder::Unknown => "其他 Broker 组全部响应后才会删除已消费的消息".to_owned(),
+        }
     }
 }
 
@@ -137,6 +163,9 @@ fn description(warning: &Warning) -> String {
         }
         Warning::DiskFailing { stalled_ms: None } => "写入时发生 I/O 错误，请检查存储卷及其节点".to_owned(),
         Warning::LogDamaged(damage) => damage.chinese(),
+        Warning::LogHeld { holder } => {
+            format!("{}；在此之前，消息会超期保留并占满存储空间", holder.chinese())
+        }
         Warning::LogIncomplete => "该副本缺少主节点上的部分旧文件，磁盘空间充足时会自动复制".to_owned(),
         Warning::LogRepaired => "最近一小时内曾从其他副本修复损坏的数据，请检查存储卷".to_owned(),
         Warning::PossibleLoss { file } => {

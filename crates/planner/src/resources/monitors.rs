@@ -162,7 +162,7 @@ fn store_alerts(desired: &Desired, of_brokers: impl Fn(&str) -> String) -> [Aler
 }
 
 /// Returns the alerts about messages that consumers do not process, or get late.
-fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 6] {
+fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 7] {
     let in_5m = |metric: &str| format!("sum by (group) (increase({}[5m]))", of_brokers(metric));
     let failed = in_5m("failed_messages_total");
     let consumed = in_5m("consumed_messages_total");
@@ -193,6 +193,15 @@ fn delivery_alerts(of_brokers: impl Fn(&str) -> String) -> [Alert<'static>; 6] {
                 of_brokers("deleted_unread_timestamp_seconds")
             ),
             summary: "retention has deleted messages of {{ $labels.topic }} that {{ $labels.group }} had not consumed; see gantry group describe {{ $labels.group }}",
+        },
+        Alert {
+            name: "GantryLogHeld",
+            reason: "LogHeld",
+            severity: "warning",
+            after: "0s",
+            // The range bridges a failover.
+            expression: format!("max by (group, topic) (last_over_time({}[5m])) > 0", of_brokers("log_held")),
+            summary: "unread messages stay beyond their retention time and fill the storage (consumer group {{ $labels.group }}, topic {{ $labels.topic }}); see gantry disks, then run the consumers, gantry group skip or gantry group delete",
         },
         Alert {
             name: "GantryConsumerLag",

@@ -45,6 +45,7 @@ pub(super) fn conditions(view: &View) -> Vec<Condition> {
     );
     all.extend(view.zone_redundant().map(|condition| (zones::ZONE_REDUNDANT, condition)));
     all.extend(view.scale_in().map(|condition| ("ScaleIn", condition)));
+    all.extend(view.log_held().map(|condition| ("LogHeld", condition)));
     all.extend(view.certificates_valid().map(|condition| ("CertificatesValid", condition)));
     all.extend(view.archived().map(|condition| ("Archived", condition)));
 

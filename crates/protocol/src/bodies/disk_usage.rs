@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::reasons::Holder;
+
 /// The response to GET_DISK_USAGE (19120): everything that a forecast depends on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -36,6 +38,36 @@ pub struct DiskUsage {
     pub is_archive_behind: bool,
     /// Whether pending messages protect the oldest complete segment.
     pub is_oldest_pinned: bool,
+    /// Whether a master knows that all readers are in the last segments, so that a full disk can delete the rest.
+    pub is_consumed: bool,
+    /// Who holds messages beyond their retention time. Only a master knows.
+    pub holder: Option<Holder>,
+}
+
+/// How much of the log its readers no longer need, as physical offsets. The default releases nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Released {
+    /// Everybody has read the log before this offset, so a full disk may delete it before it expires.
+    pub consumed_end: u64,
+    /// The log before this offset may be deleted when it expires.
+    pub expirable_end: u64,
+}
+
+impl Released {
+    /// The keys of both offsets in a master's runtime statistics.
+    pub const KEYS: [&str; 2] = ["commitLogConsumedOffset", "commitLogExpirableOffset"];
+    /// The header field in which a slave that asks for those statistics says how much of the log it wants to delete.
+    pub const WANTED_FIELD: &str = "wantedOffset";
+
+    /// Releases all of the log before an offset.
+    pub fn before(end: u64) -> Released {
+        Released { consumed_end: end, expirable_end: end }
+    }
+
+    /// Releases nothing from an offset on.
+    pub fn up_to(self, end: u64) -> Released {
+        Released { consumed_end: self.consumed_end.min(end), expirable_end: self.expirable_end.min(end) }
+    }
 }
 
 /// A limit on the size of a store.

@@ -9,6 +9,8 @@ use super::read_history::ReadHistory;
 
 /// How many removed broker groups a subscription remembers. Their counts stay in the totals.
 const MAX_INHERITED: usize = 64;
+/// Maximum number of ranges in [`ResentLetters`], so that a subscription fits in a metadata record.
+const MAX_RESENT_RANGES: usize = 512;
 
 /// One consumer group on one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,9 @@ pub struct Subscription {
     pub counted_to: BTreeMap<u32, u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<ReadHistory>,
+    /// Only on a dead-letter topic, for the brokers' own group.
+    #[serde(skip_serializing_if = "ResentLetters::is_empty")]
+    pub resent: ResentLetters,
 }
 
 impl Subscription {
@@ -66,6 +71,42 @@ impl Subscription {
         self.inherited.retain(|(name, _)| name != broker_name);
         self.inherited.push((broker_name.to_owned(), losses));
         self.inherited.drain(..self.inherited.len().saturating_sub(MAX_INHERITED));
+    }
+}
+
+/// The dead letters of a topic that were resent: queue, first offset and end of each range, in order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResentLetters(Vec<(u32, u64, u64)>);
+
+impl ResentLetters {
+    /// Returns whether there are none.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the end of the range that has an offset.
+    pub fn end_of(&self, queue: u32, offset: u64) -> Option<u64> {
+        let found = self.0.iter().find(|(id, from, to)| *id == queue && (*from..*to).contains(&offset));
+        found.map(|(_, _, to)| *to)
+    }
+
+    /// Adds a dead letter. Beyond the limit, the last range is forgotten, so its dead letters stay.
+    pub fn insert(&mut self, queue: u32, offset: u64) {
+        self.0.push((queue, offset, offset + 1));
+        self.0.sort_unstable();
+        self.0.dedup_by(|later, earlier| {
+            let is_adjacent = later.0 == earlier.0 && later.1 <= earlier.2;
+            if is_adjacent {
+                earlier.2 = earlier.2.max(later.2);
+            }
+            is_adjacent
+        });
+        self.0.truncate(MAX_RESENT_RANGES);
+    }
+
+    /// Forgets the ranges of a queue that end before an offset.
+    pub fn remove_before(&mut self, queue: u32, offset: u64) {
+        self.0.retain(|(id, _, to)| *id != queue || *to > offset);
     }
 }
 
@@ -191,6 +232,19 @@ mod tests {
             });
         assert_eq!(totals, [[110, 5], [110, 5], [111, 5], [121, 0]]);
         assert_eq!(subscription.skipped, None);
+    }
+
+    #[test]
+    fn resent_dead_letters_merge_into_ranges_in_any_order() {
+        let mut resent = ResentLetters::default();
+        for (queue, offset) in [(0, 2), (1, 3), (0, 0), (0, 7), (0, 1), (0, 1)] {
+            resent.insert(queue, offset);
+        }
+        assert_eq!(resent.0, [(0, 0, 3), (0, 7, 8), (1, 3, 4)]);
+        assert_eq!([0, 2, 3, 7].map(|offset| resent.end_of(0, offset)), [Some(3), Some(3), None, Some(8)]);
+
+        resent.remove_before(0, 4);
+        assert_eq!(resent.0, [(0, 7, 8), (1, 3, 4)]);
     }
 
     #[test]

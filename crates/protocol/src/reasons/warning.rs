@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::Holder;
+
 /// Maximum number of consumer groups that a warning names.
 const MAX_NAMED_GROUPS: usize = 3;
 
@@ -29,6 +31,10 @@ pub enum Warning {
         stalled_ms: Option<u64>,
     },
     LogDamaged(LogDamage),
+    /// Messages are older than their retention time, and cannot be deleted.
+    LogHeld {
+        holder: Holder,
+    },
     LogIncomplete,
     LogRepaired,
     PossibleLoss {
@@ -102,8 +108,14 @@ pub struct TableLimit {
 
 impl Warning {
     /// Reasons that are shown but leave a cluster healthy. Every other reason is a fault, also one of a later release.
-    pub const ADVISORY: [&str; 5] =
-        ["DeadLetters", "DeletedUnread", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
+    pub const ADVISORY: [&str; 6] = [
+        "DeadLetters",
+        "DeletedUnread",
+        "LogHeld",
+        "LogRepaired",
+        "StoragePressure",
+        "TransactionsUndecided",
+    ];
 
     /// Returns the entries of a broker's runtime statistics that hold its warnings. `attention` is for readers of
     /// `mqadmin brokerStatus`.
@@ -131,6 +143,7 @@ impl Warning {
             Warning::DeletedUnread(_) => "DeletedUnread",
             Warning::DiskFailing { .. } => "DiskFailing",
             Warning::LogDamaged(_) => "LogDamaged",
+            Warning::LogHeld { .. } => "LogHeld",
             Warning::LogIncomplete => "LogIncomplete",
             Warning::LogRepaired => "LogRepaired",
             Warning::PossibleLoss { .. } => "PossibleLoss",
@@ -193,6 +206,11 @@ impl Warning {
                 "writes fail with an I/O error; check the volume and its node".to_owned()
             }
             Warning::LogDamaged(damage) => damage.to_string(),
+            Warning::LogHeld { holder } => {
+                format!(
+                    "{holder}; until then, messages stay beyond their retention time and fill the storage"
+                )
+            }
             Warning::LogIncomplete => {
                 "this replica lacks old segments that its master has; it copies them when its disk has room"
                     .to_owned()
@@ -313,6 +331,7 @@ mod tests {
             Warning::DiskFailing { stalled_ms: Some(1_500) },
             Warning::DiskFailing { stalled_ms: None },
             Warning::LogDamaged(LogDamage { unreadable: vec![range], ..LogDamage::default() }),
+            Warning::LogHeld { holder: Holder::Group { group: "G".to_owned(), topic: "T".to_owned() } },
             Warning::LogIncomplete,
             Warning::LogRepaired,
             Warning::PossibleLoss { file: "f".to_owned() },

@@ -207,6 +207,7 @@ headers! {
 
     /// RESEND_DEAD_LETTER (19030), a Gantry extension: delivers a dead letter again, only to its consumer group.
     /// RESEND_MESSAGE (19115) does so for a message of an ordinary topic, and its `new_id` is the message's own id.
+    /// MARK_DEAD_LETTER_RESENT (19032) records that a dead letter was resent, and with `dry_run` asks whether it was.
     ResendDeadLetter<'a> {
         /// Consumer group.
         group: Cow<'a, str> = "group",
@@ -216,6 +217,16 @@ headers! {
         new_id: Cow<'a, str> = "newId",
         /// Checks only, and stores nothing.
         dry_run: bool = "dryRun" or false,
+    }
+
+    /// DELETE_DEAD_LETTERS (19031), a Gantry extension: deletes the oldest dead letters of a consumer group in one queue.
+    DeleteDeadLetters<'a> {
+        /// Consumer group.
+        group: Cow<'a, str> = "group",
+        /// Queue.
+        queue_id: i32 = "queueId",
+        /// Queue offset of the first dead letter that stays.
+        offset: i64 = "offset",
     }
 
     /// CONSUMER_SEND_MSG_BACK (36): a consumer could not handle a message.

@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use protocol::bodies::disk_usage::Released;
 use store::disk::memory::MemoryDisk;
 use store::disk::{self, Disk};
-use store::retention::RetentionPolicy;
+use store::retention::{RetentionPolicy, Timing};
 use store::{AppendError, Batch, Purpose, Store, StoreConfig};
 use testkit::wait::until;
 
@@ -52,10 +53,10 @@ fn consumed_segments_are_deleted_until_sends_resume() {
     let store = open(&MemoryDisk::new(4 * MIB), MIB / 8);
     write_until_rejected(&store, Purpose::Send);
 
-    store.remove_consumed(1, MIB / 8 - 1);
+    store.remove_released(1, Released::before(MIB / 8 - 1), Timing::WhenDue);
     assert_eq!((store.begin(), store.is_full()), (0, true), "the oldest segment has an unread message");
 
-    store.remove_consumed(1, store.written());
+    store.remove_released(1, Released::before(store.written()), Timing::WhenDue);
     assert_eq!((store.begin(), store.is_full()), (MIB / 4, false), "no more than necessary");
     assert_eq!(store.removed_early_ms(), None, "nothing was lost");
 }
@@ -69,7 +70,7 @@ fn consumed_segments_are_deleted_if_sends_stop_below_the_thresholds() {
     store.enforce_retention(1);
     assert_eq!(write_until_rejected(&store, Purpose::Send).1, 94);
 
-    store.remove_consumed(1, store.written());
+    store.remove_released(1, Released::before(store.written()), Timing::WhenDue);
     assert!(!store.is_full());
 }
 

@@ -51,7 +51,7 @@ mod tests {
             pastRedirects=1-2,3-4 relayedSince=5 popInflightMessageThreshold=7 popPollingSize=6 \
             bindAddress=::1 brokerClusterName=c brokerIP1=::1 brokerId=3 brokerName=n brokerRole=SLAVE \
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \
-            cleanFileForciblyEnable=false deadPeerTimeoutSeconds=9 \
+            cleanFileForciblyEnable=true deadPeerTimeoutSeconds=9 \
             diskSpaceCleanForciblyRatio=86 diskSpaceWarningLevelRatio=91 drainTimeoutMillis=1 enablePropertyFilter=false fileReservedTime=73 \
             externalListener=out externalNamesrvAddr=e:1;f:2 externalPermission=6 \
             flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 scrubBytesPerSecond=0 \

@@ -190,7 +190,7 @@ impl Reporter {
     fn update_unclean_mark(&self, accepted: &Accepted, target_role: TargetRole) {
         let store = &self.context.store;
         let is_master = target_role == TargetRole::Master;
-        let lacks_segments = !is_master && self.context.lacks_segments();
+        let lacks_segments = !is_master && self.context.lacks_needed_segments();
 
         let recorded =
             match decide_unclean_mark(self.failover.member, &accepted.assignment, store, lacks_segments) {

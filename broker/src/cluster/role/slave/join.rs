@@ -47,7 +47,7 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
     let Attempt { context, link, target, .. } = *attempt;
     let client = attempt.connect().await?;
     // Fetch the bounds before the tables, so that the tables include every change up to this offset.
-    let mut bounds = replica::log_bounds(&client).await?;
+    let (mut bounds, released) = replica::log_state(&client, context.wanted_end()).await?;
     let master = exchange_identities(context, link, &client).await?;
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
 
@@ -100,6 +100,7 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
     }
 
     link.on_master_begin(&context.store, bounds.begin, elected.is_some());
+    link.on_released(released);
     if let Some(log) = elected {
         let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
         blocking(|| context.store.record_starts(starts)).map_err(disk("record where queues begin"))?;

@@ -159,16 +159,19 @@ impl Attempt<'_> {
 }
 
 /// Fetches the master's log bounds. A log shorter than what was replicated from it means that the master restarted with
-/// an empty disk before the stream timed out. Its tables must not be applied then.
+/// an empty disk before the stream timed out. Its tables must not be applied then. Otherwise, records what its readers
+/// have released.
 async fn checked_log_bounds(context: &SlaveContext, client: &Client) -> Result<LogBounds, PollError> {
     let own = context.store.written();
-    let bounds = replica::log_bounds(client).await?;
+    let (bounds, released) = replica::log_state(client, context.wanted_end()).await?;
     if bounds.end < own {
         let addr = client.addr();
         let end = bounds.end;
         let reason = format!("the log of the master at {addr} ends at {end}, and {own} bytes of it are here");
         return Err(PollError::MasterChanged(JoinError::Rejected { kind: "shorter log", reason }));
     }
+
+    context.role.link().on_released(released);
     Ok(bounds)
 }
 

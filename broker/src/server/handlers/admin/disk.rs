@@ -22,7 +22,10 @@ pub fn usage(broker: &Broker) -> Result<DiskUsage, ResponseError> {
     let reason = archive::status::build(&broker.archive_context).and_then(|status| status.reason);
     let is_archive_behind = reason
         .is_some_and(|reason| !matches!(reason, ArchiveReason::AwaitingStandby | ArchiveReason::HandingOver));
-    Ok(DiskUsage { is_archive_behind, ..usage })
+
+    let findings = broker.holds.findings(&broker.store).unwrap_or_default();
+    let holder = findings.overdue.first().cloned();
+    Ok(DiskUsage { is_archive_behind, is_consumed: findings.is_consumed, holder, ..usage })
 }
 
 pub fn topic_sizes(store: &Store) -> TopicSizes {

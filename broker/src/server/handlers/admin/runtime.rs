@@ -4,8 +4,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use protocol::bodies::disk_usage::Released;
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::RequestCode;
+use protocol::frame::FrameView;
 use protocol::names::SCHEDULE_TOPIC;
 use protocol::reasons::Warning;
 
@@ -58,6 +60,13 @@ const IDLE: &[(&str, &str)] = &[
     ("remainTransientStoreBufferNumbs", "2147483647"),
 ];
 
+/// Records how much of the log a slave wants to delete, so that dead letters are copied out of that part.
+pub fn note_wanted_end(broker: &Broker, frame: &FrameView<'_>) {
+    if let Some(end) = frame.header.ext.get(Released::WANTED_FIELD).and_then(|text| text.parse().ok()) {
+        broker.holds.on_slave_wants(end);
+    }
+}
+
 /// Returns the runtime statistics that tools display. May block on disk I/O.
 pub fn info(broker: &Broker) -> KvTable {
     let mut table = KvTable::default();
@@ -75,6 +84,11 @@ pub fn info(broker: &Broker) -> KvTable {
     put("brokerPermission", broker.permission().to_string());
     for (key, value) in Warning::to_stats(&metrics::warnings::all(broker)) {
         put(key, value);
+    }
+
+    if let Some(found) = broker.holds.findings(&broker.store) {
+        let ends = [found.released.consumed_end, found.released.expirable_end];
+        Released::KEYS.into_iter().zip(ends).for_each(|(key, end)| put(key, end.to_string()));
     }
     table
 }

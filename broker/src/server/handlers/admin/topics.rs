@@ -21,6 +21,7 @@ use crate::catalog::tables::usage::Size;
 use crate::messaging::consumption::cascade;
 use crate::messaging::pop::revive;
 use crate::messaging::reads::archive_retention;
+use crate::messaging::reads::carried;
 use crate::messaging::reads::cold::{self, Estimate};
 use crate::messaging::response::HandlerResult;
 use crate::server::broker::Broker;
@@ -158,8 +159,15 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<Estimate<TopicStatsTa
             offset.min_offset = min.value as i64;
             offset.max_offset = max as i64;
             let last = queue.last_entry(true).map_err(ResponseError::failed)?;
-            offset.last_update_timestamp =
-                last.map_or(Ok(None), |e| broker.store.intact_store_time(&e))?.unwrap_or(0);
+            let last_ms = match last {
+                Some(entry) => broker.store.intact_store_time(&entry)?,
+                None if min.value < max && carried::covers(&broker.store, &r.topic) => {
+                    let letter = carried::at_offset(&broker.store, &queue, max - 1);
+                    letter.map_err(ResponseError::failed)?.map(|letter| letter.store_ms)
+                }
+                None => None,
+            };
+            offset.last_update_timestamp = last_ms.unwrap_or(0);
         }
         table.offset_table.insert(broker.message_queue(&r.topic, id), offset);
     }

@@ -1,4 +1,4 @@
-//! What `Available` and `Degraded` say about a disk that is full or nearly full.
+//! What `Available` and `Degraded` say about a disk that is full or nearly full, and the condition `LogHeld`.
 
 use manifest::WRITE_STOP_MARGIN_PERCENT;
 
@@ -16,6 +16,16 @@ impl View<'_, '_> {
 
         let (percent, pod) = pressed.max()?;
         Some(state("True", "StoragePressure", self.describe_disk(pod, percent)))
+    }
+
+    /// Returns the `LogHeld` state of the first broker that reports it. It does not affect `Ready`, because nothing has
+    /// failed yet.
+    pub(super) fn log_held(&self) -> Option<ConditionState> {
+        const REASON: &str = "LogHeld";
+        self.groups.iter().flat_map(|group| &group.members).find_map(|member| {
+            let warning = member.warnings.iter().find(|warning| warning.reason == REASON)?;
+            Some(state("True", REASON, format!("{}: {}", member.pod, warning.message)))
+        })
     }
 
     /// Names a disk with its usage, the consequence and the remedies.

@@ -378,6 +378,7 @@ fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_on
         ("LogRepaired", "AsExpected", Some(("LogRepaired", false))),
         ("DeadLetters", "AsExpected", None),
         ("DeletedUnread", "AsExpected", None),
+        ("LogHeld", "AsExpected", None),
     ]);
     for (reported, condition, event) in cases {
         let mut scenario = Scenario::settled();
@@ -390,6 +391,7 @@ fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_on
             Vec::from_iter(event)
         );
         assert_eq!(scenario.reason("Degraded"), condition);
+        assert_eq!(plan.status.conditions.iter().any(|it| it.kind == "LogHeld"), reported == "LogHeld");
         // The API server rejects a status with a longer text.
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);
         assert_eq!(plan.status.brokers.group_statuses[0].members[2].warnings[0].message.len(), 1_024);

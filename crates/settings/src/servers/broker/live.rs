@@ -35,9 +35,9 @@ table! {
     /// Disk usage in percent from which the oldest segments are deleted even if they have not expired. The newest
     /// segment is always kept.
     diskSpaceCleanForciblyRatio: Number(10..=99) = 85, Field("spec.brokers.storage.diskFullPercent");
-    /// Whether `diskSpaceCleanForciblyRatio` deletes segments that have unread messages. If not, those fill the disk
-    /// until sends are rejected. `spec.brokers.storage.whenFull` sets it too.
-    cleanFileForciblyEnable: Flag = true, Live;
+    /// Whether retention deletes unread messages and dead letters, when they expire or at `diskSpaceCleanForciblyRatio`. If
+    /// not, they stay, and a full disk rejects sends. `spec.brokers.storage.whenFull` sets it too.
+    cleanFileForciblyEnable: Flag = false, Live;
     /// Disk usage in percent from which sends are rejected. At least `diskSpaceCleanForciblyRatio`.
     diskSpaceWarningLevelRatio: Number(10..=100) = 90, Field("spec.brokers.storage.diskFullPercent");
     /// Whether a send to an unknown topic creates it.

@@ -1,0 +1,86 @@
+//! Who keeps a broker from deleting its oldest messages.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// Who has not read the oldest messages. Displays as an explanation with the remedy.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(tag = "kind")]
+pub enum Holder {
+    Group {
+        group: String,
+        topic: String,
+    },
+    /// They are too many to be copied forward, or the copies cannot be written.
+    DeadLetters {
+        group: String,
+    },
+    MqttSession,
+    /// The group broadcasts, or stores its offsets elsewhere.
+    OwnOffsets {
+        group: String,
+        topic: String,
+    },
+    /// The group has abandoned the topic, or was deleted without its offsets.
+    FormerGroup {
+        group: String,
+        topic: String,
+    },
+    NoGroup {
+        topic: String,
+    },
+    /// The other broker groups have not said what their MQTT sessions have read.
+    Unknown,
+}
+
+impl Holder {
+    /// Returns its consumer group and its topic. Each is empty if it has none.
+    pub fn labels(&self) -> (&str, &str) {
+        match self {
+            Holder::Group { group, topic }
+            | Holder::OwnOffsets { group, topic }
+            | Holder::FormerGroup { group, topic } => (group, topic),
+            Holder::DeadLetters { group } => (group, ""),
+            Holder::NoGroup { topic } => ("", topic),
+            Holder::MqttSession | Holder::Unknown => ("", ""),
+        }
+    }
+}
+
+impl fmt::Display for Holder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Holder::Group { group, topic } => write!(
+                f,
+                "consumer group {group} has not read the oldest messages of {topic}: run its consumers, skip the \
+                 messages (gantry group skip {group} --topic {topic}), or delete the group (gantry group delete {group})"
+            ),
+            Holder::DeadLetters { group } => write!(
+                f,
+                "the dead letters of consumer group {group} cannot be copied out of the oldest file: resend \
+                 them (gantry dead-letters resend {group}), or delete them (gantry dead-letters delete {group})"
+            ),
+            Holder::MqttSession => f.write_str(
+                "a persistent MQTT session has not read the oldest messages: connect its client, or delete the session",
+            ),
+            Holder::OwnOffsets { group, topic } => write!(
+                f,
+                "consumer group {group} broadcasts or keeps its own offsets, so the messages of {topic} stay until \
+                 they expire: lower fileReservedTime, or delete the group if it is unused (gantry group delete {group})"
+            ),
+            Holder::FormerGroup { group, topic } => write!(
+                f,
+                "consumer group {group} no longer reads {topic}, but its unread messages stay until they expire: \
+                 delete its offsets (gantry group delete {group} --topic {topic})"
+            ),
+            Holder::NoGroup { topic } => write!(
+                f,
+                "no consumer group has read the oldest messages of {topic}: consume them, or delete the topic"
+            ),
+            Holder::Unknown => f.write_str(
+                "consumed messages are deleted once all other broker groups respond: check them with gantry status",
+            ),
+        }
+    }
+}
