@@ -17,15 +17,12 @@ metadata:
 spec:
   version: "1.0.0"
   deletion: { protection: true }
+  scheduling: { antiAffinity: Required, zoneSpread: Required, minZones: 3 }
   nameServers:
-    replicas: 3
     resources: { requests: { cpu: 500m, memory: 128Mi }, limits: { memory: 512Mi } }
-    scheduling: { antiAffinity: Required, zoneSpread: Required, minZones: 3 }
   controllers:
-    replicas: 3
     storage: { size: 20Gi, storageClassName: fast-ssd }
     resources: { requests: { cpu: 500m, memory: 128Mi }, limits: { memory: 512Mi } }
-    scheduling: { antiAffinity: Required, zoneSpread: Required, minZones: 3 }
   brokers:
     groups: 3
     replicasPerGroup: 3
@@ -39,19 +36,15 @@ spec:
       whenFull: RejectSends
     resources: { requests: { cpu: "2", memory: 8Gi }, limits: { memory: 8Gi } }
     scheduling:
-      antiAffinity: Required
-      zoneSpread: Required
-      minZones: 3
       nodeSelector: { kubernetes.io/os: linux }
       tolerations: [{ key: dedicated, operator: Equal, value: messaging, effect: NoSchedule }]
     rollout:
       window: [{ schedule: "0 2 * * 6", duration: 4h }]
   listeners:
-    - { name: internal, type: NodeLocal, port: 10911, tls: { mode: Required } }
+    - { name: internal, type: NodeLocal, tls: { mode: Required } }
   relay:
     # GKE admits this class only in a namespace with a ResourceQuota for it (docs/deploy/providers.md).
     priorityClassName: system-node-critical
-    resources: { requests: { cpu: 100m, memory: 32Mi }, limits: { memory: 256Mi } }
   tls: { internal: Required }
   acl:
     enabled: true

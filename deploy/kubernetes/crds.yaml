@@ -33,6 +33,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
+    - jsonPath: .spec.writeQueues
+      name: QUEUES
+      type: integer
+    - jsonPath: .status.ordered
+      name: ORDERED
+      type: boolean
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
@@ -270,6 +276,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -292,6 +301,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
+    - jsonPath: .spec.writeQueues
+      name: QUEUES
+      type: integer
+    - jsonPath: .status.ordered
+      name: ORDERED
+      type: boolean
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
@@ -484,6 +499,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string
@@ -718,6 +735,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -892,6 +912,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string
@@ -1236,6 +1258,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -1499,6 +1524,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string
@@ -1541,21 +1568,15 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
-    - jsonPath: .spec.brokers.groups
-      name: DESIRED
-      type: integer
-    - jsonPath: .status.brokers.groups
+    - jsonPath: .status.summary.groups
       name: GROUPS
-      type: integer
-    - jsonPath: .status.brokers.writableGroups
-      name: WRITABLE
-      type: integer
-    - jsonPath: .status.brokers.members
-      name: MEMBERS
-      type: integer
-    - jsonPath: .status.brokers.inSyncMembers
-      name: INSYNC
-      type: integer
+      type: string
+    - jsonPath: .status.summary.replicas
+      name: REPLICAS
+      type: string
+    - jsonPath: .status.summary.disk
+      name: DISK
+      type: string
     - jsonPath: .status.version
       name: VERSION
       type: string
@@ -1967,10 +1988,10 @@ spec:
                     type: string
                   groups:
                     default: 2
-                    description: "The number of broker groups, 0 to 64. Default: 2. Staged."
+                    description: "The number of broker groups, 1 to 64; only `gantry up` also takes 0, for name servers alone. Default: 2. Staged."
                     format: int32
                     maximum: 64
-                    minimum: 0
+                    minimum: 1
                     type: integer
                   podTemplate:
                     description: >-
@@ -2047,7 +2068,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
@@ -2157,9 +2178,7 @@ spec:
                         type: string
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the brokers. Restart.
                     properties:
                       affinity:
@@ -2209,12 +2228,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -2307,12 +2326,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -2326,7 +2345,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   slaveRead:
                     default: true
                     description: "Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live."
@@ -2503,13 +2522,11 @@ spec:
                     type: object
                 type: object
               console:
-                default: {}
                 description: >-
                   The web console on Kubernetes; `gantry up` serves a console regardless of this
                   field.
                 properties:
                   enabled:
-                    default: false
                     description: "Whether the console is deployed. Default: false. Live."
                     type: boolean
                   hosts:
@@ -2547,11 +2564,9 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   readOnly:
-                    default: false
                     description: "Whether the console rejects all changes. Default: false. Restart."
                     type: boolean
                   resources:
-                    default: {}
                     description: CPU and memory of the console. Restart.
                     properties:
                       limits:
@@ -2567,12 +2582,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default: {}
                     description: Pod scheduling of the console. Restart.
                     properties:
                       affinity:
@@ -2622,12 +2636,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -2720,12 +2734,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -2841,14 +2855,12 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the controllers. Restart.
                     properties:
                       affinity:
@@ -2898,12 +2910,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -2996,12 +3008,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -3015,7 +3027,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   storage:
                     default:
                       size: 2Gi
@@ -3075,7 +3087,6 @@ spec:
                     type: string
                 type: object
               gateway:
-                default: {}
                 description: The gateway for MQTT and AMQP 1.0 (JMS).
                 properties:
                   autoscaling:
@@ -3104,13 +3115,11 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
@@ -3127,14 +3136,12 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    default: 2
                     description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     description: CPU and memory of each pod. Restart.
                     properties:
                       limits:
@@ -3150,14 +3157,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     description: Pod scheduling. Restart.
                     properties:
                       affinity:
@@ -3207,12 +3211,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -3305,12 +3309,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -3324,9 +3328,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     description: The Service in front of the pods.
                     properties:
                       annotations:
@@ -3338,7 +3341,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
@@ -3511,10 +3513,8 @@ spec:
                           type: integer
                       type: object
                     port:
-                      description: >-
-                        The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses
-                        this port minus 2. Restart of brokers if the listener is named `internal` or has
-                        type `HostNetwork`, otherwise live.
+                      default: 10911
+                      description: "The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Default: 10911. Restart of brokers if the listener is named `internal` or has type `HostNetwork`, otherwise live."
                       format: int32
                       maximum: 65535
                       minimum: 1024
@@ -3545,7 +3545,6 @@ spec:
                       type: string
                   required:
                   - name
-                  - port
                   - type
                   type: object
                   x-kubernetes-validations:
@@ -3719,14 +3718,12 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the name servers. Restart.
                     properties:
                       affinity:
@@ -3776,12 +3773,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -3874,12 +3871,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -3893,7 +3890,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   warmUp:
                     description: "The longest time a starting name server waits for brokers to register before it becomes ready; it ends early once registrations stop arriving. A duration up to `10m`. Default: `10s`. Restart."
                     maxLength: 32
@@ -3953,7 +3950,6 @@ spec:
                     type: boolean
                 type: object
               proxy:
-                default: {}
                 description: >-
                   The proxy, for gRPC clients and for Java clients that can reach only one
                   address.
@@ -3984,13 +3980,11 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
@@ -4015,11 +4009,9 @@ spec:
                         minLength: 1
                         type: string
                       enabled:
-                        default: true
                         description: "Whether the proxy serves the port. Default: true. Restart."
                         type: boolean
                       service:
-                        default: {}
                         description: >-
                           The port's own Service, `NAME-remoting`. `proxy.service` never exposes this
                           port.
@@ -4039,7 +4031,6 @@ spec:
                             minimum: 1
                             type: integer
                           type:
-                            default: ClusterIP
                             description: "The type of the Service, which determines the default of `advertised`. Default: `ClusterIP`. Restart."
                             enum:
                             - ClusterIP
@@ -4049,14 +4040,12 @@ spec:
                         type: object
                     type: object
                   replicas:
-                    default: 2
                     description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     description: CPU and memory of each pod. Restart.
                     properties:
                       limits:
@@ -4072,14 +4061,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     description: Pod scheduling. Restart.
                     properties:
                       affinity:
@@ -4129,12 +4115,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -4227,12 +4213,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -4246,9 +4232,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     description: The Service in front of the pods.
                     properties:
                       annotations:
@@ -4260,7 +4245,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
@@ -4310,7 +4294,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
@@ -4439,6 +4423,176 @@ spec:
                 - fieldPath: .time
                   message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
                   rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
+              scheduling:
+                description: >-
+                  Pod scheduling of all roles except the relays. A field in a role's own
+                  `scheduling` replaces the one here. Restart.
+                properties:
+                  affinity:
+                    description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
+                    properties:
+                      nodeAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            properties:
+                              nodeSelectorTerms:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      podAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                      podAntiAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                    type: object
+                  antiAffinity:
+                    description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  minZones:
+                    description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                    format: int32
+                    maximum: 16
+                    minimum: 1
+                    type: integer
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    description: Labels that a node must have.
+                    maxProperties: 64
+                    type: object
+                  priorityClassName:
+                    description: Priority class of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  runtimeClassName:
+                    description: Runtime class of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  schedulerName:
+                    description: Scheduler of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  tolerations:
+                    description: Tolerations of the pods.
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  topologySpreadConstraints:
+                    description: Topology spread constraints of the pods, in addition to `zoneSpread`.
+                    items:
+                      properties:
+                        labelSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                nullable: true
+                                type: string
+                              type: object
+                          type: object
+                        matchLabelKeys:
+                          items:
+                            type: string
+                          type: array
+                        maxSkew:
+                          type: integer
+                        minDomains:
+                          type: integer
+                        nodeAffinityPolicy:
+                          type: string
+                        nodeTaintsPolicy:
+                          type: string
+                        topologyKey:
+                          type: string
+                        whenUnsatisfiable:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  zoneSpread:
+                    description: "Whether pods are spread over zones. Default: `Preferred`."
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  zones:
+                    description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .zones
+                  message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                  rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
               serviceAccountName:
                 description: "An existing service account for all pods. Default: one that the operator creates, named `metadata.name`. Restart."
                 maxLength: 253
@@ -5024,7 +5178,9 @@ spec:
                     format: int32
                     type: integer
                   selector:
-                    description: The label selector of the broker pods.
+                    description: >-
+                      The label selector of the masters' pods, one for each broker group, which an
+                      autoscaler counts as the replicas.
                     maxLength: 1024
                     type: string
                   writableGroups:
@@ -5480,6 +5636,33 @@ spec:
                     maxItems: 64
                     type: array
                 type: object
+              summary:
+                default:
+                  disk: ""
+                  groups: ""
+                  replicas: ""
+                description: The columns of `kubectl get`.
+                properties:
+                  disk:
+                    default: ""
+                    description: >-
+                      The usage of the fullest broker's disk, such as `42%`; empty if no broker
+                      reports it.
+                    maxLength: 1024
+                    type: string
+                  groups:
+                    default: ""
+                    description: >-
+                      The broker groups that accept messages, and `spec.brokers.groups`, such as
+                      `2/2`.
+                    maxLength: 1024
+                    type: string
+                  replicas:
+                    default: ""
+                    description: The replicas that are in sync, and all replicas, such as `6/6`.
+                    maxLength: 1024
+                    type: string
+                type: object
               targetVersion:
                 description: The version that pods are being updated to.
                 maxLength: 1024
@@ -5607,21 +5790,15 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
-    - jsonPath: .spec.brokers.groups
-      name: DESIRED
-      type: integer
-    - jsonPath: .status.brokers.groups
+    - jsonPath: .status.summary.groups
       name: GROUPS
-      type: integer
-    - jsonPath: .status.brokers.writableGroups
-      name: WRITABLE
-      type: integer
-    - jsonPath: .status.brokers.members
-      name: MEMBERS
-      type: integer
-    - jsonPath: .status.brokers.inSyncMembers
-      name: INSYNC
-      type: integer
+      type: string
+    - jsonPath: .status.summary.replicas
+      name: REPLICAS
+      type: string
+    - jsonPath: .status.summary.disk
+      name: DISK
+      type: string
     - jsonPath: .status.version
       name: VERSION
       type: string
@@ -5971,7 +6148,7 @@ spec:
                     default: 2
                     format: int32
                     maximum: 64
-                    minimum: 0
+                    minimum: 1
                     type: integer
                   podTemplate:
                     type: object
@@ -6126,9 +6303,7 @@ spec:
                         type: string
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -6176,11 +6351,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -6266,11 +6441,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -6283,7 +6458,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   slaveRead:
                     default: true
                     type: boolean
@@ -6434,10 +6609,8 @@ spec:
                     type: object
                 type: object
               console:
-                default: {}
                 properties:
                   enabled:
-                    default: false
                     type: boolean
                   hosts:
                     items:
@@ -6465,10 +6638,8 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   readOnly:
-                    default: false
                     type: boolean
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -6486,7 +6657,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -6534,11 +6704,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -6624,11 +6794,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -6728,9 +6898,7 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -6778,11 +6946,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -6868,11 +7036,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -6885,7 +7053,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   storage:
                     default:
                       size: 2Gi
@@ -6937,7 +7105,6 @@ spec:
                     type: string
                 type: object
               gateway:
-                default: {}
                 properties:
                   autoscaling:
                     properties:
@@ -6961,12 +7128,10 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     type: boolean
                   networkPolicyPeers:
                     items:
@@ -6978,13 +7143,11 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    default: 2
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -7002,9 +7165,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     properties:
                       affinity:
                         properties:
@@ -7052,11 +7212,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -7142,11 +7302,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -7159,9 +7319,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     properties:
                       annotations:
                         additionalProperties:
@@ -7171,7 +7330,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         enum:
                         - ClusterIP
                         - NodePort
@@ -7309,6 +7467,7 @@ spec:
                           type: integer
                       type: object
                     port:
+                      default: 10911
                       format: int32
                       maximum: 65535
                       minimum: 1024
@@ -7336,7 +7495,6 @@ spec:
                       type: string
                   required:
                   - name
-                  - port
                   - type
                   type: object
                   x-kubernetes-validations:
@@ -7485,9 +7643,7 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -7535,11 +7691,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -7625,11 +7781,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -7642,7 +7798,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   warmUp:
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h|d))+$
@@ -7689,7 +7845,6 @@ spec:
                     type: boolean
                 type: object
               proxy:
-                default: {}
                 properties:
                   autoscaling:
                     properties:
@@ -7713,12 +7868,10 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     type: boolean
                   networkPolicyPeers:
                     items:
@@ -7736,10 +7889,8 @@ spec:
                         minLength: 1
                         type: string
                       enabled:
-                        default: true
                         type: boolean
                       service:
-                        default: {}
                         properties:
                           annotations:
                             additionalProperties:
@@ -7754,7 +7905,6 @@ spec:
                             minimum: 1
                             type: integer
                           type:
-                            default: ClusterIP
                             enum:
                             - ClusterIP
                             - NodePort
@@ -7763,13 +7913,11 @@ spec:
                         type: object
                     type: object
                   replicas:
-                    default: 2
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -7787,9 +7935,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     properties:
                       affinity:
                         properties:
@@ -7837,11 +7982,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -7927,11 +8072,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -7944,9 +8089,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     properties:
                       annotations:
                         additionalProperties:
@@ -7956,7 +8100,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         enum:
                         - ClusterIP
                         - NodePort
@@ -8093,6 +8236,162 @@ spec:
                 - fieldPath: .time
                   message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
                   rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
+              scheduling:
+                properties:
+                  affinity:
+                    properties:
+                      nodeAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            properties:
+                              nodeSelectorTerms:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      podAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                      podAntiAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                    type: object
+                  antiAffinity:
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  minZones:
+                    format: int32
+                    maximum: 16
+                    minimum: 1
+                    type: integer
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  priorityClassName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  runtimeClassName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  schedulerName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  tolerations:
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  topologySpreadConstraints:
+                    items:
+                      properties:
+                        labelSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                nullable: true
+                                type: string
+                              type: object
+                          type: object
+                        matchLabelKeys:
+                          items:
+                            type: string
+                          type: array
+                        maxSkew:
+                          type: integer
+                        minDomains:
+                          type: integer
+                        nodeAffinityPolicy:
+                          type: string
+                        nodeTaintsPolicy:
+                          type: string
+                        topologyKey:
+                          type: string
+                        whenUnsatisfiable:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  zoneSpread:
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  zones:
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .zones
+                  message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                  rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
               serviceAccountName:
                 maxLength: 253
                 minLength: 1
@@ -8900,6 +9199,25 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                type: object
+              summary:
+                default:
+                  disk: ""
+                  groups: ""
+                  replicas: ""
+                properties:
+                  disk:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  groups:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  replicas:
+                    default: ""
+                    maxLength: 1024
+                    type: string
                 type: object
               targetVersion:
                 maxLength: 1024

@@ -22,6 +22,9 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { name_servers: 2, more, ..Manifest::named("scale") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
 
+    let to_zero = kube.ctl_with(&format!("scale -n {namespace} rktmq/scale --replicas=0"), "");
+    assert!(String::from_utf8_lossy(&to_zero.stderr).contains("greater than or equal to 1"), "{to_zero:?}");
+
     cluster.scale(3);
     cluster.until_settled(LONG);
     let written =

@@ -27,6 +27,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
+    - jsonPath: .spec.writeQueues
+      name: QUEUES
+      type: integer
+    - jsonPath: .status.ordered
+      name: ORDERED
+      type: boolean
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
@@ -264,6 +270,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -286,6 +295,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
+    - jsonPath: .spec.writeQueues
+      name: QUEUES
+      type: integer
+    - jsonPath: .status.ordered
+      name: ORDERED
+      type: boolean
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
@@ -478,6 +493,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string
@@ -708,6 +725,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -882,6 +902,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string
@@ -1222,6 +1244,9 @@ spec:
                   has seen the custom resource.
                 format: int64
                 type: integer
+              ordered:
+                description: Whether a topic is ordered, also if the spec does not say so.
+                type: boolean
               secretName:
                 description: The Secret with a user's name, password and addresses.
                 maxLength: 1024
@@ -1485,6 +1510,8 @@ spec:
                 default: -1
                 format: int64
                 type: integer
+              ordered:
+                type: boolean
               secretName:
                 maxLength: 1024
                 type: string

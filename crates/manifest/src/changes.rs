@@ -28,9 +28,10 @@ pub struct FieldChange {
 pub fn changes(before: &Validated, after: &Validated) -> Vec<FieldChange> {
     let schema = crd::spec_schema();
     let spec = |validated: &Validated| {
+        // Writing out the default controllers, or what a role inherits, is not a change.
         let mut spec = validated.cluster().spec.clone();
-        // Writing out the default controllers is not a change.
         spec.controllers.get_or_insert_default();
+        let spec = spec.with_scheduling_in_roles();
         filled(schema, &serde_json::to_value(&spec).unwrap_or_default())
     };
     let mut changes = Vec::new();

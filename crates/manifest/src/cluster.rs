@@ -17,7 +17,7 @@
 //! | `archive.rs` | the archive, and restoring from one |
 //! | `frontend_ports.rs` | the TLS mode of each port of the proxy and the gateway |
 //! | `quotas.rs` | quotas of users, and limits of namespaces |
-//! | `kubernetes.rs` | settings of pods and other Kubernetes objects |
+//! | `kubernetes.rs`, `scheduling.rs` | settings of pods and other Kubernetes objects; where pods run |
 //! | `observe.rs` | logs and metrics |
 //! | `status.rs` | the status that the operator reports |
 //! | `schema.rs` | schemas of durations, quantities and embedded Kubernetes objects |
@@ -45,6 +45,7 @@ mod observe;
 mod proxy;
 mod quotas;
 mod relay;
+mod scheduling;
 pub(crate) mod schema;
 mod security;
 mod stateless;
@@ -62,8 +63,8 @@ pub use controllers::{ControllerLoss, ControllerStorage, Controllers, Failover, 
 pub use frontend::{Autoscaling, Frontend, FrontendService, ServiceTls, ServiceType};
 pub use frontend_ports::FrontendPort;
 pub use kubernetes::{
-    AntiAffinity, CommonMetadata, Deletion, DeletionPolicy, Dns, Image, ImageOverrides, Object, PullPolicy,
-    PullSecret, Resources, Scheduling, Spread, Toggle, ToggleOff, UserIds,
+    CommonMetadata, Deletion, DeletionPolicy, Dns, Image, ImageOverrides, Object, PullPolicy, PullSecret,
+    Resources, Toggle, ToggleOff, UserIds,
 };
 pub use listeners::{
     AddressType, Advertised, Listener, ListenerTls, ListenerType, LoadBalancer, NodePort, TlsMode,
@@ -73,6 +74,7 @@ pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, Promethe
 pub use proxy::{Proxy, Remoting, RemotingService};
 pub use quotas::{ClusterQuotas, NamespaceLimits, Quota, QuotaValues, Quotas};
 pub use relay::Relay;
+pub use scheduling::{Scheduling, Spread};
 pub use security::{
     Acl, AclPolicy, CertificateRequest, ClientAuth, Enforcement, InternalNames, InternalTls, IssuerRef,
     IssuerType, KeyType, SecretRef, Subject, Tls, TlsIssuer,
@@ -110,11 +112,9 @@ pub use storage::{AccessMode, LostVolume, Storage, StorageType, WhenFull, WhenSc
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
-    printcolumn(name = "DESIRED", type_ = "integer", json_path = ".spec.brokers.groups"),
-    printcolumn(name = "GROUPS", type_ = "integer", json_path = ".status.brokers.groups"),
-    printcolumn(name = "WRITABLE", type_ = "integer", json_path = ".status.brokers.writableGroups"),
-    printcolumn(name = "MEMBERS", type_ = "integer", json_path = ".status.brokers.members"),
-    printcolumn(name = "INSYNC", type_ = "integer", json_path = ".status.brokers.inSyncMembers"),
+    printcolumn(name = "GROUPS", type_ = "string", json_path = ".status.summary.groups"),
+    printcolumn(name = "REPLICAS", type_ = "string", json_path = ".status.summary.replicas"),
+    printcolumn(name = "DISK", type_ = "string", json_path = ".status.summary.disk"),
     printcolumn(name = "VERSION", type_ = "string", json_path = ".status.version"),
     printcolumn(name = "AGE", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(
@@ -179,6 +179,9 @@ pub struct ClusterSpec {
     /// DNS settings of the Kubernetes cluster.
     #[serde(default)]
     pub dns: Dns,
+    /// Pod scheduling of all roles except the relays. A field in a role's own `scheduling` replaces the one here. Restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scheduling: Option<Scheduling>,
     /// The name servers.
     #[serde(default)]
     pub name_servers: NameServers,

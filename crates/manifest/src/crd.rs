@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 
-use crate::api_versions::with_former_name;
+use crate::api_versions::FORMER_API_VERSION;
 use crate::cluster::RocketMQCluster;
 use crate::crd::cel::rules;
 use crate::defaults::{fill, filled};
@@ -167,8 +167,29 @@ pub(crate) fn adjust_nullable(schema: &mut Value) {
     }
 }
 
+/// Makes a definition serve its only version under the former name too. The copy has no descriptions, because both must
+/// fit into the annotation of a client-side `kubectl apply`.
+pub(crate) fn with_former_name(mut definition: Value) -> Value {
+    let versions = definition["spec"]["versions"].as_array_mut().expect("a definition lists its versions");
+    assert_eq!(versions.len(), 1);
+
+    let mut former = versions[0].clone();
+    former["name"] = json!(FORMER_API_VERSION.trim_start_matches("gantry.rs/"));
+    former["storage"] = json!(false);
+    remove_descriptions(&mut former["schema"]["openAPIV3Schema"]);
+
+    versions.push(former);
+    definition
+}
+
+fn remove_descriptions(schema: &mut Value) {
+    let Some(node) = schema.as_object_mut() else { return };
+    node.remove("description");
+    each_child(node, &mut remove_descriptions);
+}
+
 /// Visits the schemas of an object's fields, and of the entries of a list or map.
-pub(crate) fn each_child(node: &mut Map<String, Value>, visit: &mut dyn FnMut(&mut Value)) {
+fn each_child(node: &mut Map<String, Value>, visit: &mut dyn FnMut(&mut Value)) {
     if let Some(Value::Object(properties)) = node.get_mut("properties") {
         properties.values_mut().for_each(&mut *visit);
     }

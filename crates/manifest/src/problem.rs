@@ -140,7 +140,7 @@ fn related(one: &str, other: &str) -> bool {
 }
 
 /// Returns whether `path` is `parent`, or a field or list entry below it.
-fn is_within(path: &str, parent: &str) -> bool {
+pub(crate) fn is_within(path: &str, parent: &str) -> bool {
     path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 

@@ -25,7 +25,7 @@ objects of the cluster are named after it.
 **Units.** A duration is whole numbers with `ms`, `s`, `m`, `h` or `d`: `500ms`, `1h30m`, `7d`. A quantity is a number of bytes with `Ki`,
 `Mi`, `Gi`, `Ti`, `Pi`, `Ei`, `k`, `M`, `G`, `T`, `P` or `E`: `10Gi`; `10GiB` and a plain number are read too. Lists and maps have at most 64 entries unless a bound is given.
 
-**Defaults.** The API server stores a default in each new object, which then keeps it. A default marked *not stored* is a tuning value that
+**Defaults.** The API server stores a default in each new object, which then keeps it. A default marked *not stored* is one that
 the operator applies, so a later release can [improve it](stability.md#defaults). The defaults of `replicasPerGroup`, `replication.mode`,
 `flush.mode`, `whenFull`, `acl.enabled` and TLS are not stored either: they [follow the cluster's version](stability.md#defaults), and
 `status.effective` shows them.

@@ -70,6 +70,7 @@ const KUBERNETES_ONLY: &[&str] = &[
     "spec.proxy.scheduling",
     "spec.proxy.service",
     "spec.relay",
+    "spec.scheduling",
     "spec.serviceAccountName",
     "spec.stopped",
     "spec.userIds",

@@ -28,6 +28,8 @@ pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 pub const DESIRED_STATE_HASH: &str = "gantry.rs/intent-hash";
 /// On pod templates: hash of the rest of the template. A pod with a different hash must restart.
 pub const TEMPLATE_HASH: &str = "gantry.rs/template-hash";
+/// On pod templates, for a short time: the pods lack the constraint that keeps replicas on different nodes.
+pub const MAY_SHARE_NODE: &str = "gantry.rs/may-share-node";
 /// On the live settings ConfigMap: when the group's permission last changed.
 pub const PERMISSION_CHANGED_AT: &str = "gantry.rs/permission-since";
 /// On the live settings ConfigMap: when the name server list last changed.

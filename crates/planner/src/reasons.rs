@@ -146,6 +146,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "AsyncReplication",
             "EphemeralStorage",
             "ReplicaOutOfSync",
+            "SharedNode",
             "ObservationFailed",
         ],
     ),
@@ -942,6 +943,13 @@ pub const MANUAL: &[Reason] = &[
         "Wait. After three minutes, the conditions name any pod that has not applied the step.",
     ),
     entry(
+        "SharedNode",
+        "Several replicas of a broker group run on one node. The loss of that node can stop writes, and loses the messages \
+         that only its disks have. The cluster is still `Ready`.",
+        "Nothing, on a Kubernetes for trials. Otherwise provide a node for each replica, and move one of the pods. See \
+         docs/operate/failover.md#nodes.",
+    ),
+    entry(
         "SharedZone",
         "More than half of the replicas of a broker group, or of the controllers, run in one zone. The loss of that zone \
          can stop writes or elections. The cluster is still `Ready`.",
@@ -1157,7 +1165,7 @@ const QUESTIONS: [(&str, &str); 18] = [
     ("Degraded", "Is redundancy lost, a listener unreachable, or data damaged or at risk?"),
     (
         "Redundant",
-        "Does each broker group survive the loss of a replica without losing an acknowledged message?",
+        "Does each broker group survive the loss of a replica or a node without losing an acknowledged message?",
     ),
     (
         "ZoneRedundant",

@@ -6,7 +6,7 @@ use manifest::BrokerRole;
 use manifest::cluster::status::{
     ArchiveRole, BrokersStatus, ClusterStatus, DrainStatus, EffectiveStatus, GroupState, GroupStatus,
     MAX_DOUBTFUL_VOLUMES, MAX_WARNINGS, MemberStatus, MemberWarning, NameServersStatus, OperatorStatus,
-    RolloutStatus, StorageStatus, TopicsStatus,
+    RolloutStatus, StorageStatus, Summary, TopicsStatus,
 };
 use manifest::cluster::{FlushMode, ReplicationMode, Stateless, WhenFull};
 use protocol::reasons::Warning;
@@ -99,6 +99,7 @@ pub(crate) fn status(
     let ran = before.version.is_some() || groups.iter().all(is_ready);
     let all_run = outcome.rollout.total > 0 && outcome.rollout.outdated == 0 && ran;
     let settled = all_run && outcome.rejections.is_empty() && !desired.is_paused();
+    let brokers = brokers(desired, outcome, groups);
 
     ClusterStatus {
         observed_generation: if is_observed(desired, outcome) {
@@ -117,7 +118,8 @@ pub(crate) fn status(
         endpoints: endpoints(desired, outcome.listed),
         name_servers: NameServersStatus { replicas: to_i32(set), ready: to_i32(ready) },
         controllers: failover::controllers(desired, observed_members, outcome),
-        brokers: brokers(desired, outcome, groups),
+        summary: summary(desired, &brokers),
+        brokers,
         topics: TopicsStatus { moves: outcome.key_moves.clone(), ..key_moves::summary(desired) },
         archive,
         proxy: deployments::status(desired, Stateless::Proxy),
@@ -193,6 +195,17 @@ fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> Br
             Some(durability(desired).to_owned())
         },
         group_statuses: groups,
+    }
+}
+
+fn summary(desired: &Desired, brokers: &BrokersStatus) -> Summary {
+    let members = brokers.group_statuses.iter().flat_map(|group| &group.members);
+    let fullest = members.filter_map(|member| member.disk_used_percent).max();
+
+    Summary {
+        groups: format!("{}/{}", brokers.writable_groups, desired.spec().brokers.groups),
+        replicas: format!("{}/{}", brokers.in_sync_members, brokers.members),
+        disk: fullest.map(|percent| format!("{percent}%")).unwrap_or_default(),
     }
 }
 

@@ -3,14 +3,14 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-volume }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-adds-a-volume }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     storage: { size: 10Gi, commitLog: { size: 10Gi } }

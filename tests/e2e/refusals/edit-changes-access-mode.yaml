@@ -3,14 +3,14 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-access-mode }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-access-mode }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     storage: { size: 10Gi, accessMode: ReadWriteOncePod }

@@ -3,16 +3,16 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-cluster-name }
 spec:
+  stopped: true
   clusterName: a
   brokers:
-    groups: 0
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-cluster-name }
 spec:
+  stopped: true
   clusterName: b
   brokers:
-    groups: 0
     storage: { size: 10Gi }

@@ -3,8 +3,8 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-the-size-of-files }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     config: { mappedFileSizeCommitLog: 256MiB }
     storage: { size: 10Gi }
 ---
@@ -12,7 +12,7 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-changes-the-size-of-files }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     config: { mappedFileSizeCommitLog: 512MiB }
     storage: { size: 10Gi }

@@ -6,7 +6,8 @@ spec:
   version: "1.0.0"
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
+    groups: 1
+    replicasPerGroup: 1
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
@@ -16,5 +17,6 @@ spec:
   version: "1.9.0"
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
+    groups: 1
+    replicasPerGroup: 1
     storage: { size: 10Gi }

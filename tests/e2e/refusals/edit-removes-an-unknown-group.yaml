@@ -5,7 +5,8 @@ metadata: { name: edit-removes-an-unknown-group }
 spec:
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
+    groups: 1
+    replicasPerGroup: 1
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
@@ -14,6 +15,7 @@ metadata: { name: edit-removes-an-unknown-group }
 spec:
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
+    groups: 1
+    replicasPerGroup: 1
     remove: [7]
     storage: { size: 10Gi }

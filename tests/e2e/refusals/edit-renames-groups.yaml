@@ -3,15 +3,15 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-renames-groups }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-renames-groups }
 spec:
+  stopped: true
   brokers:
-    groups: 0
     groupNameTemplate: "mq-{group}"
     storage: { size: 10Gi }

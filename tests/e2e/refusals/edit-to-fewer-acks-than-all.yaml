@@ -3,17 +3,17 @@ apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-to-fewer-acks-than-all }
 spec:
+  stopped: true
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
     storage: { size: 10Gi }
 ---
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: edit-to-fewer-acks-than-all }
 spec:
+  stopped: true
   nameServers: { replicas: 1 }
   brokers:
-    groups: 0
     replication: { mode: Controller, allAckInSyncStateSet: false }
     storage: { size: 10Gi }

@@ -1,4 +1,4 @@
-# api-server: spec.brokers.groups: should be greater than or equal to 0
+# api-server: spec.brokers.groups: should be greater than or equal to 1
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata: { name: groups-negative }

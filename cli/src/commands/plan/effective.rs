@@ -15,11 +15,14 @@ pub fn show(manifest: &Validated, format: Format) -> std::io::Result<()> {
 
 /// The manifest with the defaults of the schema, and those that depend on other fields.
 fn effective(manifest: &Validated) -> Value {
-    let mut json = json!(manifest.cluster());
+    let mut cluster = manifest.cluster().clone();
+    cluster.spec.controllers = cluster.spec.controllers_in_effect().cloned();
+    cluster.spec = cluster.spec.with_scheduling_in_roles();
+
+    let mut json = json!(cluster);
     let effective = manifest::resolve(manifest);
     if let Some(controllers) = &effective.controllers {
         let spec = &mut json["spec"];
-        set(spec, "controllers", json!({}));
         set(
             &mut spec["brokers"]["replication"],
             "minInSyncReplicas",

@@ -10,7 +10,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::change::{Rollout, ScaleIn, ScaleOut, TopicInheritance};
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::Scheduling;
 use super::schema;
 use super::storage::Storage;
 
@@ -18,7 +19,7 @@ use super::storage::Storage;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Brokers {
-    /// The number of broker groups, 0 to 64. Default: 2. Staged.
+    /// The number of broker groups, 1 to 64; only `gantry up` also takes 0, for name servers alone. Default: 2. Staged.
     #[schemars(range(min = 0, max = 64))]
     pub groups: i32,
     /// The indexes of the broker groups, each 0 to 999, as many as `groups`; not with `remove`. A broker group that is

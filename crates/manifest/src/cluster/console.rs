@@ -6,7 +6,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::Scheduling;
 use super::schema;
 use super::security::SecretRef;
 

@@ -7,7 +7,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::Scheduling;
 use super::schema;
 
 /// The controllers: a Raft group that elects the masters of all broker groups.

@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
 use super::listeners::TlsMode;
+use super::scheduling::Scheduling;
 use super::schema;
 
 /// Servers that translate another protocol into requests to brokers.

@@ -132,7 +132,8 @@ pub enum UserIds {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Resources {
-    /// The requested amounts by resource, such as `cpu: 500m`.
+    /// The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it
+    /// has a limit.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::amounts")]
     pub requests: BTreeMap<String, String>,
@@ -141,66 +142,6 @@ pub struct Resources {
     #[schemars(schema_with = "schema::amounts")]
     pub limits: BTreeMap<String, String>,
 }
-
-/// Pod scheduling settings.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Scheduling {
-    /// Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default:
-    /// `Preferred`.
-    pub anti_affinity: AntiAffinity,
-    /// Whether pods are spread over zones. Default: `Preferred`.
-    pub zone_spread: Spread,
-    /// The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a
-    /// zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 16))]
-    pub min_zones: Option<i32>,
-    /// Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list.
-    /// Requires `zoneSpread: Disabled`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schemars(inner(length(min = 1, max = 63)))]
-    pub zones: Vec<String>,
-    /// Labels that a node must have.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub node_selector: BTreeMap<String, String>,
-    /// Tolerations of the pods.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schemars(schema_with = "schema::objects")]
-    pub tolerations: Vec<Object>,
-    /// Affinity of the pods, in addition to `antiAffinity` and `zones`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::object")]
-    pub affinity: Option<Object>,
-    /// Priority class of the pods.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub priority_class_name: Option<String>,
-    /// Topology spread constraints of the pods, in addition to `zoneSpread`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schemars(schema_with = "schema::objects")]
-    pub topology_spread_constraints: Vec<Object>,
-    /// Scheduler of the pods.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub scheduler_name: Option<String>,
-    /// Runtime class of the pods.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub runtime_class_name: Option<String>,
-}
-
-/// How strictly pods are spread over nodes or zones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub enum Spread {
-    Required,
-    #[default]
-    Preferred,
-    Disabled,
-}
-
-/// Whether pods run on different nodes.
-pub type AntiAffinity = Spread;
 
 /// A feature that is enabled by default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

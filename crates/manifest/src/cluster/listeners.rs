@@ -23,8 +23,9 @@ pub struct Listener {
     /// template (`Template`) or through a relay on the client's node (`NodeLocal`). Live, but a change to or from `HostNetwork` restarts brokers.
     #[serde(rename = "type")]
     pub kind: ListenerType,
-    /// The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Restart of
-    /// brokers if the listener is named `internal` or has type `HostNetwork`, otherwise live.
+    /// The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Default: 10911.
+    /// Restart of brokers if the listener is named `internal` or has type `HostNetwork`, otherwise live.
+    #[serde(default = "default_port")]
     #[schemars(range(min = 1024, max = 65535))]
     pub port: i32,
     /// The name server port that returns this listener's addresses in routes. Default: 9876 plus the listener's index
@@ -134,12 +135,16 @@ pub enum AddressType {
     InternalIP,
 }
 
+fn default_port() -> i32 {
+    10_911
+}
+
 /// Returns the default listeners, for a manifest that lists none.
 pub(super) fn internal() -> Vec<Listener> {
     vec![Listener {
         name: "internal".to_owned(),
         kind: ListenerType::PodService,
-        port: 10911,
+        port: default_port(),
         name_server_port: None,
         advertised: None,
         tls: ListenerTls::default(),

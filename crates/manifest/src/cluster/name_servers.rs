@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::Scheduling;
 use super::schema;
 
 /// The name servers: independent peers, each of which keeps all routes in memory.

@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::kubernetes::{Object, Resources, Scheduling, Spread};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::{Scheduling, Spread};
 use super::{ClusterSpec, ListenerType, schema};
 
 /// The pods of the relays.
@@ -47,8 +48,8 @@ impl Relay {
         }
 
         Scheduling {
-            anti_affinity: Spread::Disabled,
-            zone_spread: Spread::Disabled,
+            anti_affinity: Some(Spread::Disabled),
+            zone_spread: Some(Spread::Disabled),
             node_selector,
             tolerations,
             priority_class_name: self.priority_class_name.clone(),

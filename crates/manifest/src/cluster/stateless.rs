@@ -3,7 +3,8 @@
 
 use super::ClusterSpec;
 use super::frontend::{Autoscaling, Frontend, FrontendService};
-use super::kubernetes::{Object, Resources, Scheduling};
+use super::kubernetes::{Object, Resources};
+use super::scheduling::Scheduling;
 
 /// A role whose pods have no persistent state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

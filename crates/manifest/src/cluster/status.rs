@@ -47,6 +47,8 @@ pub struct ClusterStatus {
     /// The accepted values of the fields whose defaults follow the cluster's version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effective: Option<EffectiveStatus>,
+    /// The columns of `kubectl get`.
+    pub summary: Summary,
     /// The addresses that clients connect to.
     pub endpoints: Endpoints,
     /// The name servers.
@@ -107,6 +109,18 @@ impl ClusterStatus {
         self.ready()
             .is_some_and(|ready| ready.status == "True" && !["Paused", "Stopped"].contains(&&*ready.reason))
     }
+}
+
+/// The columns of `kubectl get`. They are text for people; `brokers` has the numbers.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Summary {
+    /// The broker groups that accept messages, and `spec.brokers.groups`, such as `2/2`.
+    pub groups: String,
+    /// The replicas that are in sync, and all replicas, such as `6/6`.
+    pub replicas: String,
+    /// The usage of the fullest broker's disk, such as `42%`; empty if no broker reports it.
+    pub disk: String,
 }
 
 /// A standard Kubernetes condition.
@@ -238,7 +252,7 @@ pub struct ControllerMember {
 pub struct BrokersStatus {
     /// The number of broker groups.
     pub groups: i32,
-    /// The label selector of the broker pods.
+    /// The label selector of the masters' pods, one for each broker group, which an autoscaler counts as the replicas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
     /// Broker groups whose replicas are all ready.

@@ -116,7 +116,7 @@ pub(crate) fn rules() -> Vec<Rule> {
     let fixed = |at, field, message| change(at, field, Transition::Fixed, message);
     let grows = |at, field, message| change(at, field, Transition::Grows, message);
     let zones = |at| {
-        let cel = "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'";
+        let cel = "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')";
         rule(at, ".zones", cel, "needs zoneSpread Disabled: a group in one zone cannot be spread over zones")
     };
     let url = |at| {
@@ -327,6 +327,7 @@ pub(crate) fn rules() -> Vec<Rule> {
             "!has(self.restore) || has(self.restore.from) || has(self.archive)",
             "needs restore.from or spec.archive: there is nothing to restore",
         ),
+        zones("spec.scheduling"),
         zones("spec.brokers.scheduling"),
         zones("spec.nameServers.scheduling"),
         zones("spec.controllers.scheduling"),

@@ -3,13 +3,14 @@
 use serde_json::{Map, Value, json};
 use settings::broker::mappedFileSizeCommitLog;
 
-use super::scheduling;
+use super::{each_child, scheduling};
 use crate::config_keys::{BY_ROLE, identity_keys};
+use crate::problem::is_within;
 
 /// Values whose best default may change with experience. The API server would store a default in each new object, where
 /// no later release could improve it, so the operator applies these. A default that decides what is kept or acknowledged
 /// does not belong here.
-const TUNING: [&str; 16] = [
+const TUNING: [&str; 14] = [
     "spec.brokers.flush.interval",
     "spec.brokers.replication.maxSlaveLag",
     "spec.brokers.rollout.maxGroupsInParallel",
@@ -21,15 +22,16 @@ const TUNING: [&str; 16] = [
     "spec.controllers.failover.electionTimeout",
     "spec.controllers.failover.heartbeatInterval",
     "spec.controllers.failover.leaseDuration",
-    "spec.gateway.autoscaling.targetCPUPercent",
     "spec.monitoring.podMonitor.interval",
     "spec.nameServers.warmUp",
-    "spec.proxy.autoscaling.targetCPUPercent",
     "spec.tls.renewBefore",
 ];
 
+/// Roles that most clusters leave disabled. No default below them is stored, so that an object stays close to its file.
+const OPTIONAL_ROLES: [&str; 3] = ["spec.console", "spec.gateway", "spec.proxy"];
+
 pub(crate) fn is_tuning(path: &str) -> bool {
-    TUNING.contains(&path)
+    TUNING.contains(&path) || OPTIONAL_ROLES.iter().any(|role| is_within(path, role))
 }
 
 pub(super) fn adapt(spec: &mut Value) {
@@ -38,11 +40,22 @@ pub(super) fn adapt(spec: &mut Value) {
         assert!(default.is_some(), "{path} has no default");
     }
 
+    for role in OPTIONAL_ROLES {
+        remove_defaults(field(spec, role));
+    }
+    // Tools that stop workloads send 0, also through the scale subresource. An object that already has it stays readable.
+    field(spec, "spec.brokers.groups")["minimum"] = json!(1);
+
     for (role, _) in BY_ROLE {
         let checked = (role == "brokers").then(|| identity_keys().chain([mappedFileSizeCommitLog.name]));
         accept_booleans(field(spec, &format!("spec.{role}.config")), checked.into_iter().flatten());
     }
     scheduling::describe(spec);
+}
+
+fn remove_defaults(schema: &mut Map<String, Value>) {
+    schema.remove("default");
+    each_child(schema, &mut |child| child.as_object_mut().into_iter().for_each(remove_defaults));
 }
 
 /// No type of a CRD takes strings, integers and booleans, and CEL cannot read a map without a type. So a `config` map

@@ -8,7 +8,6 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
 use super::{CommonSpec, GroupSpec, Kind, Status, TopicSpec, UserSpec};
-use crate::api_versions::with_former_name;
 use crate::crd;
 use crate::parse::to_yaml;
 
@@ -21,7 +20,7 @@ pub(super) const PLACEMENT: &str =
     "placement.groups is required with type Groups, and not allowed with type All";
 pub(super) const ONE_PASSWORD: &str = "password takes either secretRef or generate";
 
-static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| Kind::ALL.map(build).map(with_former_name));
+static DEFINITIONS: LazyLock<[Value; 3]> = LazyLock::new(|| Kind::ALL.map(build).map(crd::with_former_name));
 
 /// Returns the definition of a kind.
 pub fn definition(kind: Kind) -> &'static Value {
@@ -57,7 +56,6 @@ fn build(kind: Kind) -> Value {
     spec["x-kubernetes-validations"] = json!(rules(kind));
     let mut status = schema_of::<Status>();
     crd::default_status(&mut status);
-    let column = |name: &str, kind: &str, path: &str| json!({ "name": name, "type": kind, "jsonPath": path });
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {
@@ -71,12 +69,7 @@ fn build(kind: Kind) -> Value {
             },
             "versions": [{
                 "name": "v1", "served": true, "storage": true, "subresources": { "status": {} },
-                "additionalPrinterColumns": [
-                    column("CLUSTER", "string", ".spec.clusterRef.name"),
-                    column("READY", "string", ".status.conditions[?(@.type==\"Ready\")].status"),
-                    column("STATUS", "string", ".status.conditions[?(@.type==\"Ready\")].reason"),
-                    column("AGE", "date", ".metadata.creationTimestamp"),
-                ],
+                "additionalPrinterColumns": columns(kind),
                 "schema": { "openAPIV3Schema": {
                     "type": "object", "description": spec["description"], "required": ["spec"],
                     "properties": { "spec": spec, "status": status },
@@ -84,6 +77,23 @@ fn build(kind: Kind) -> Value {
             }],
         },
     })
+}
+
+/// Returns the columns of `kubectl get`.
+fn columns(kind: Kind) -> Vec<Value> {
+    let column = |name: &str, kind: &str, path: &str| json!({ "name": name, "type": kind, "jsonPath": path });
+    let mut columns = vec![
+        column("CLUSTER", "string", ".spec.clusterRef.name"),
+        column("READY", "string", ".status.conditions[?(@.type==\"Ready\")].status"),
+        column("STATUS", "string", ".status.conditions[?(@.type==\"Ready\")].reason"),
+    ];
+
+    if kind == Kind::Topic {
+        columns.push(column("QUEUES", "integer", ".spec.writeQueues"));
+        columns.push(column("ORDERED", "boolean", ".status.ordered"));
+    }
+    columns.push(column("AGE", "date", ".metadata.creationTimestamp"));
+    columns
 }
 
 fn schema_of<T: JsonSchema>() -> Value {

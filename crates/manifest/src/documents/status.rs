@@ -24,6 +24,9 @@ pub struct Status {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1024))]
     pub groups: Vec<Queues>,
+    /// Whether a topic is ordered, also if the spec does not say so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ordered: Option<bool>,
     /// When writes to a topic's surplus queues were stopped, RFC 3339.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub draining_since: Option<String>,

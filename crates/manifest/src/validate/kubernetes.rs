@@ -51,6 +51,9 @@ pub(crate) fn check(spec: &ClusterSpec, problems: &mut Problems) {
     {
         problems.reject("spec.allowedNamespaces", selector, why);
     }
+    if let Some(scheduling) = &spec.scheduling {
+        check_scheduling("spec.scheduling", scheduling, problems);
+    }
     let ClusterSpec { name_servers, brokers, .. } = spec;
     check_pod("nameServers", &name_servers.resources, &name_servers.scheduling, problems);
     check_template("nameServers", "namesrv", name_servers.pod_template.as_ref(), problems);
@@ -204,15 +207,15 @@ fn check_scheduling(path: &str, scheduling: &Scheduling, problems: &mut Problems
     for (index, zone) in scheduling.zones.iter().enumerate().filter(|(_, zone)| !is_label_value(zone)) {
         problems.reject(&format!("{path}.zones[{index}]"), zone, "must be the value of a node's zone label");
     }
-    if !scheduling.zones.is_empty() && scheduling.zone_spread != Spread::Disabled {
+    if !scheduling.zones.is_empty() && scheduling.zone_spread() != Spread::Disabled {
         let text = format!(
             "needs {path}.zoneSpread Disabled, which is {:?}: a group in one zone cannot be spread over zones",
-            scheduling.zone_spread
+            scheduling.zone_spread()
         );
         problems.reject(&format!("{path}.zones"), &scheduling.zones, text);
     }
-    if let Some(zones) = scheduling.min_zones.filter(|_| scheduling.zone_spread != Spread::Required) {
-        let text = format!("needs {path}.zoneSpread Required, which is {:?}", scheduling.zone_spread);
+    if let Some(zones) = scheduling.min_zones.filter(|_| scheduling.zone_spread() != Spread::Required) {
+        let text = format!("needs {path}.zoneSpread Required, which is {:?}", scheduling.zone_spread());
         problems.reject(&format!("{path}.minZones"), zones, text);
     }
     embedded::check_list::<Toleration>(path, "tolerations", &scheduling.tolerations, problems);

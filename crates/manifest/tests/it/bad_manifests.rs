@@ -348,7 +348,7 @@ fn invalid_cluster_settings_are_rejected() {
         (
             spec("replicas: 3"),
             &[
-                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, archive, brokers, clusterName, commonMetadata, console, controllers, deletion, dns, gateway, image, listeners, logging, masterService, monitoring, nameServers, namespaceLimits, networkPolicy, paused, podDisruptionBudget, proxy, relay, restore, serviceAccountName, stopped, tls, userIds, version",
+                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, archive, brokers, clusterName, commonMetadata, console, controllers, deletion, dns, gateway, image, listeners, logging, masterService, monitoring, nameServers, namespaceLimits, networkPolicy, paused, podDisruptionBudget, proxy, relay, restore, scheduling, serviceAccountName, stopped, tls, userIds, version",
             ],
         ),
     ]);

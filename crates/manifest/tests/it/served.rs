@@ -32,6 +32,45 @@ fn tuning_defaults_are_not_stored_but_apply() {
 }
 
 #[test]
+fn no_default_is_stored_below_an_optional_role_or_hides_the_shared_scheduling() {
+    let given = cluster(json!({ "proxy": { "enabled": true } }));
+
+    let stored = crd::with_defaults(&given);
+
+    let spec = &stored["spec"];
+    assert_eq!(spec["proxy"], json!({ "enabled": true }));
+    assert_eq!(["gateway", "console", "scheduling"].map(|name| spec.get(name)), [None; 3]);
+    assert_eq!(spec["brokers"]["scheduling"], json!({}));
+    assert_eq!(read(&stored).unwrap(), read(&crd::with_all_defaults(&given)).unwrap());
+}
+
+#[test]
+fn a_listener_needs_no_port() {
+    let given = cluster(json!({ "listeners": [{ "name": "internal", "type": "NodeLocal" }] }));
+
+    assert_eq!(violations(&given), []);
+    assert_eq!(read(&given).unwrap().cluster().spec.listeners[0].port, 10_911);
+}
+
+#[test]
+fn the_api_server_takes_no_fewer_than_one_broker_group_but_a_stored_0_is_read() {
+    let brokers = &schema(crd::definition())["properties"]["spec"]["properties"]["brokers"];
+
+    assert_eq!(brokers["properties"]["groups"]["minimum"], 1);
+    assert!(read(&cluster(json!({ "brokers": { "groups": 0 } }))).is_ok());
+}
+
+#[test]
+fn scheduling_that_moves_between_the_roles_and_the_spec_is_no_change() {
+    let role = json!({ "scheduling": { "antiAffinity": "Preferred", "zoneSpread": "Preferred" } });
+    let stored = cluster(json!({ "nameServers": role, "brokers": role, "proxy": role }));
+
+    for file in [json!({}), role] {
+        assert_eq!(manifest::changes(&read(&stored).unwrap(), &read(&cluster(file)).unwrap()), []);
+    }
+}
+
+#[test]
 fn one_failover_time_is_checked_against_the_defaults_of_the_others() {
     let with = |failover: Value| {
         let brokers = json!({ "replication": { "mode": "Controller" } });

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::labels::{RESTART, TEMPLATE_HASH};
 use crate::observed::ObservedPod;
+use crate::resources::node_spread;
 
 /// Returns a message with the reasons, or `None` if the pod is up to date.
 pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) -> Option<String> {
@@ -30,6 +31,9 @@ pub(crate) fn reason(pod: &ObservedPod, template: &Value, resize_pending: bool) 
         }
     }
 
+    if node_spread::must_be_recreated(pod, template) {
+        reasons.push("it can run only on a node that has another replica".to_owned());
+    }
     if resize_pending {
         reasons.push("its file system resize needs a restart".to_owned());
     }

@@ -98,6 +98,9 @@ pub(super) fn compare(comparison: &mut Comparison<'_>, spec: &TopicSpec) {
         };
 
         let reported = if is_managed { Some(&desired) } else { observed };
+        if let Some(topic) = reported {
+            comparison.outcome.status.ordered = Some(topic.ordered);
+        }
         comparison.outcome.status.groups.extend(reported.map(|topic| Queues {
             index: master.index.into(),
             read_queues: topic.read_queues,

@@ -137,7 +137,7 @@ impl Simulator {
 
     /// Runs one round of every component except the operator.
     pub(super) fn tick(&mut self) {
-        for pod in self.kubernetes.pods.values() {
+        for pod in self.kubernetes.pods.values().filter(|pod| !pod.is_unschedulable()) {
             self.placements.insert(pod.name.clone(), (pod.node.clone(), pod.host_ip.clone()));
         }
         self.remove_terminating_pods();

@@ -114,6 +114,17 @@ pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let mut records = decide_without_scaling(input);
     let mut waiting = Vec::new();
 
+    // Tools send 0 to stop a workload, and an object from before 1.0 may have it. It cannot be reached, so nothing drains.
+    if input.wanted == 0 && running_groups(&records).next().is_some() {
+        let draining = records.in_state(GroupState::Draining).count();
+        add(input, u32::try_from(draining).unwrap_or(0), &mut records, &mut waiting);
+
+        let text = "spec.brokers.groups is 0, so no broker group is removed; set it to 1 or more, and to stop the cluster set \
+                    spec.stopped to true";
+        waiting.push(Waiting::blocked(WaitReason::LastWritableGroup, text));
+        return (records, waiting);
+    }
+
     let staying = records.in_state(GroupState::Joining).chain(records.in_state(GroupState::Active));
     let surplus = if let Some(listed) = &input.listed {
         let unlisted = staying.filter(|index| !listed.contains(index)).count();
@@ -468,6 +479,13 @@ mod tests {
                 input(0, &[(0, Active)], 1),
                 vec![(0, Active)],
                 1,
+                vec!["LastWritableGroup"],
+            ),
+            (
+                "0 starts no drain, and cancels one",
+                input(0, &[(0, Active), (1, Active), (2, Draining)], 3),
+                vec![(0, Active), (1, Active), (2, Active)],
+                3,
                 vec!["LastWritableGroup"],
             ),
             (

@@ -1,11 +1,12 @@
 //! Builds the pod template of every role: service account, security context and scheduling, then the manifest's
-//! `podTemplate`, then the template hash.
+//! `podTemplate`, then the defaults that it leaves room for, then the template hash.
 
 use manifest::cluster::{Object as Json, Scheduling, Stateless, UserIds};
+use manifest::versions::is_before_1;
 use serde_json::{Value, json};
 
 use super::child::add_common_metadata;
-use super::{pod_template, scheduling, service_account};
+use super::{node_spread, pod_template, requests, scheduling, service_account};
 use crate::desired::Desired;
 use crate::hash::hash;
 use crate::labels::{Part, RESTART, TEMPLATE_HASH};
@@ -64,7 +65,13 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         spec["hostNetwork"] = json!(true);
         spec["dnsPolicy"] = json!("ClusterFirstWithHostNet");
     }
-    scheduling::add(desired, pod.part, pod.scheduling, &mut spec);
+
+    // Relays run wherever clients do, and not only on the servers' nodes.
+    let scheduling = match pod.part {
+        Part::Relays => pod.scheduling.clone(),
+        _ => desired.spec().scheduling_of(pod.scheduling),
+    };
+    scheduling::add(desired, pod.part, &scheduling, &mut spec);
 
     let mut template = json!({ "metadata": { "labels": desired.labels(pod.part) }, "spec": spec });
     for (name, text) in pod.annotations {
@@ -79,8 +86,18 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         template = pod_template::merge(&template, patch).unwrap_or(template);
     }
 
-    let hash = hash(&template);
+    let has_defaults = !is_before_1(&desired.effective.version);
+    if has_defaults {
+        requests::add_defaults(pod.part, &mut template["spec"]);
+    }
+
+    // The hash says whether a spread is wanted, but not whether it is relaxed, because that must restart no pod.
+    let spreads = has_defaults && node_spread::is_wanted(pod.part, &scheduling, &template);
+    let hash = if spreads { hash(&json!([template, "node spread"])) } else { hash(&template) };
     template["metadata"]["annotations"][TEMPLATE_HASH] = json!(hash);
+    if spreads {
+        node_spread::add(desired, pod.part, &mut template);
+    }
     template
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::desired::Desired;
 use crate::labels::Part;
 
-const HOST: &str = "kubernetes.io/hostname";
+pub(super) const HOST: &str = "kubernetes.io/hostname";
 /// Anti-affinity weight against brokers of any group. Members of the same group have weight 100.
 const ALL_BROKERS_WEIGHT: i32 = 50;
 const ZONE: &str = "topology.kubernetes.io/zone";
@@ -48,7 +48,7 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
     // On the host network, members of a group use the same ports and cannot share a node.
     let apart = match desired.on_host_network() {
         Some(_) if matches!(part, Part::Group(_)) => Spread::Required,
-        _ => scheduling.anti_affinity,
+        _ => scheduling.anti_affinity(),
     };
     match apart {
         Spread::Required => {
@@ -61,7 +61,7 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
         Spread::Disabled => {}
     }
 
-    if matches!(part, Part::Group(_)) && scheduling.anti_affinity != Spread::Disabled {
+    if matches!(part, Part::Group(_)) && scheduling.anti_affinity() != Spread::Disabled {
         // Otherwise the slaves of all groups could be scheduled on one node.
         let all = json!({ "labelSelector": { "matchLabels": desired.selector(Part::Brokers) }, "topologyKey": HOST });
         let term = json!({ "weight": ALL_BROKERS_WEIGHT, "podAffinityTerm": all });
@@ -112,7 +112,7 @@ fn require_zones(affinity: &mut Value, zones: &[String]) {
 }
 
 fn zone_spread(scheduling: &Scheduling, selector: &Value) -> Vec<Value> {
-    let unsatisfiable = match scheduling.zone_spread {
+    let unsatisfiable = match scheduling.zone_spread() {
         Spread::Required => "DoNotSchedule",
         Spread::Preferred => "ScheduleAnyway",
         Spread::Disabled => return Vec::new(),

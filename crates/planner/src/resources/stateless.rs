@@ -84,7 +84,8 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload, repli
     };
 
     // With required anti-affinity, there may be no free node for a surge pod.
-    let unavailable = i32::from(spec.scheduling.anti_affinity == Spread::Required);
+    let unavailable =
+        i32::from(desired.spec().scheduling_of(spec.scheduling).anti_affinity() == Spread::Required);
     let body = json!({ "spec": {
         "selector": { "matchLabels": desired.selector(part) },
         "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 1, "maxUnavailable": unavailable } },

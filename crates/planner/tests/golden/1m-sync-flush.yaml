@@ -496,7 +496,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0e03dc18fc147573
+    gantry.rs/intent-hash: 36c7b362e64df37c
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
@@ -527,7 +527,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 251f14de298e8620
+        gantry.rs/template-hash: 91d38a70bcf3506b
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: one-sync
@@ -604,6 +604,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -822,7 +826,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 56663b17e3b5c97a
+    gantry.rs/intent-hash: c46584d995dcfabf
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -858,7 +862,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d56808c7813a9dff
+        gantry.rs/template-hash: ec014cea49e7c098
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: one-sync
@@ -958,6 +962,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1003,6 +1011,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: one-sync
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: one-sync-broker-0-5e6c7e5b

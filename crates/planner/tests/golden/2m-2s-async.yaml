@@ -770,7 +770,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: e0eef5ac019c6d7b
+    gantry.rs/intent-hash: 6f8763b7efc6a71d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
@@ -801,7 +801,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 68ae017799e74138
+        gantry.rs/template-hash: d029a11e349cc5bd
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-async
@@ -878,6 +878,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1116,7 +1120,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6b60ca1d946edab2
+    gantry.rs/intent-hash: 7eb802b990197ea2
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1152,7 +1156,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 25ea614ffda9f557
+        gantry.rs/template-hash: fc6610fecfe33f80
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
@@ -1252,6 +1256,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1297,6 +1305,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-slaves-async
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-slaves-async-broker-0-93e4a7ad
@@ -1519,7 +1536,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3c8efbe2b912cca5
+    gantry.rs/intent-hash: 77501ccb58354dc8
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1555,7 +1572,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 2187096473d59f7b
+        gantry.rs/template-hash: 6a12fc3e73173ce8
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
@@ -1655,6 +1672,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1700,6 +1721,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-slaves-async
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-slaves-async-broker-1-fbd36998

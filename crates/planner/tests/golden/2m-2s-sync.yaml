@@ -770,7 +770,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2f48008893c569a5
+    gantry.rs/intent-hash: a14f29fa2c423f28
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
@@ -801,7 +801,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: e3ac443fe9652272
+        gantry.rs/template-hash: 82216299159fd45f
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-sync
@@ -878,6 +878,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1116,7 +1120,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 439fb79862ddf4f9
+    gantry.rs/intent-hash: bbff42b2c068fd64
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1152,7 +1156,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 540d059d5ebb9ef0
+        gantry.rs/template-hash: 6caaeb9baa3f0123
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
@@ -1252,6 +1256,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1297,6 +1305,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-slaves-sync
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-slaves-sync-broker-0-26ba0391
@@ -1519,7 +1536,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 867756a4ab1445e3
+    gantry.rs/intent-hash: 23ff20906ecd191e
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1555,7 +1572,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 68c5f18ba65ed0c1
+        gantry.rs/template-hash: c257c0167b54bbbe
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
@@ -1655,6 +1672,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1700,6 +1721,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-slaves-sync
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-slaves-sync-broker-1-8ef528b6

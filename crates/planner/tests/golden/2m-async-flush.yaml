@@ -691,7 +691,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f058b19f15922b86
+    gantry.rs/intent-hash: 0f3bfdd032546254
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
@@ -722,7 +722,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: cad9a4f49de1d028
+        gantry.rs/template-hash: 943a61a69c4e897b
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-async
@@ -799,6 +799,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1017,7 +1021,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: a3779dd0a82121c9
+    gantry.rs/intent-hash: 58e3614ac1c019f0
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1053,7 +1057,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d94f1f00cba841f4
+        gantry.rs/template-hash: d4b3d6aee1def78f
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
@@ -1153,6 +1157,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1198,6 +1206,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-async
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-async-broker-0-d833b03b
@@ -1400,7 +1417,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6f9e762154cce99a
+    gantry.rs/intent-hash: 9163813dc9930f5f
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1436,7 +1453,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: e31890b0c8939c12
+        gantry.rs/template-hash: de0c040234757c4d
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
@@ -1536,6 +1553,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1581,6 +1602,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-async
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-async-broker-1-fee626ce

@@ -691,7 +691,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: bc82b3556e993d3c
+    gantry.rs/intent-hash: b3096c0a06be10a6
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
@@ -722,7 +722,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 20d928cb5cabd382
+        gantry.rs/template-hash: de7c29725aed7e9d
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-sync
@@ -799,6 +799,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1017,7 +1021,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 50d8d4d8038dc52d
+    gantry.rs/intent-hash: 5834a5c78cdc380c
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1053,7 +1057,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 064fcd56a79bd421
+        gantry.rs/template-hash: e670c992d28ab10a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
@@ -1153,6 +1157,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1198,6 +1206,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-sync
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-sync-broker-0-a982a96d
@@ -1400,7 +1417,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f0e7bcb17aac5a71
+    gantry.rs/intent-hash: 0278e73b1e0dd711
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1436,7 +1453,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: fc79d4badd1962e9
+        gantry.rs/template-hash: ef0492b4d8d0cc1a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
@@ -1536,6 +1553,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1581,6 +1602,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: two-sync
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: two-sync-broker-1-88f9d749

@@ -782,7 +782,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 994dc497d7b57d39
+    gantry.rs/intent-hash: b22ac6c05d860361
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -813,7 +813,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: c71181fc5521a43d
+        gantry.rs/template-hash: 9b51b9324d9f7094
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
@@ -890,6 +890,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1128,7 +1132,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 519f3c669ef739b8
+    gantry.rs/intent-hash: 3f91e41782427c0c
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: controller
@@ -1162,7 +1166,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 3223d1880c79f443
+        gantry.rs/template-hash: 62548c1fe884c6a3
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: orders
@@ -1244,6 +1248,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1288,6 +1296,14 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: orders
+            gantry.rs/component: controller
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-controller-a2be5a65
@@ -1557,7 +1573,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: c6feb6ed2d592cb5
+    gantry.rs/intent-hash: 60170949f05bdc56
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1595,7 +1611,7 @@ spec:
       annotations:
         gantry.rs/archive-secrets: 3be36f67
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 7ca904dcb3fe2bfb
+        gantry.rs/template-hash: d76d4a0e2aefc34a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -1695,6 +1711,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1744,6 +1764,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: orders
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: orders-broker-0-2a5b0ee2

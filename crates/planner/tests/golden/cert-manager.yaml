@@ -653,7 +653,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 684118b0110bff12
+    gantry.rs/intent-hash: 5be6713dc487b623
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: edge
@@ -684,7 +684,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 82784936a832aa20
+        gantry.rs/template-hash: 8840c5a86134fa3b
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: edge
@@ -764,6 +764,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -982,7 +986,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: cd4926a9ea7a7f32
+    gantry.rs/intent-hash: 7a71d760175670ee
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1018,7 +1022,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ba8ef7824cebcfe0
+        gantry.rs/template-hash: 8d842473ad7068d3
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: edge
@@ -1118,6 +1122,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1163,6 +1171,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: edge
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: edge-broker-0-0a25ea46

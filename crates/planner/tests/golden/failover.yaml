@@ -958,7 +958,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 50d88d00a7b40a7b
+    gantry.rs/intent-hash: f3f9b5c2b610de3d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
@@ -989,7 +989,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: a1585f2e2c1e1d27
+        gantry.rs/template-hash: 294cbcb1fcc51728
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: failover
@@ -1066,6 +1066,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1304,7 +1308,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9b28660a246545c9
+    gantry.rs/intent-hash: b451dc53c286bdf3
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: controller
@@ -1338,7 +1342,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 3f5c70af63090906
+        gantry.rs/template-hash: d412ab9a0d4e77f0
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: failover
@@ -1420,6 +1424,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1464,6 +1472,14 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: failover
+            gantry.rs/component: controller
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: failover-controller-7fc21d17
@@ -1703,7 +1719,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: e12908a13d079ab4
+    gantry.rs/intent-hash: 05793412b63f8c94
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1740,7 +1756,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: c0a3017b7b2389d7
+        gantry.rs/template-hash: 3e8daea6ee381c7a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
@@ -1840,6 +1856,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1885,6 +1905,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: failover
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: failover-broker-0-bb6716a6
@@ -2125,7 +2154,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3f6a450459dccba0
+    gantry.rs/intent-hash: 3ab98062a78cdf94
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -2162,7 +2191,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 33fa29363f239913
+        gantry.rs/template-hash: b51e971ba4d7c65e
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
@@ -2262,6 +2291,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -2307,6 +2340,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: failover
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: failover-broker-1-d40192bf

@@ -1073,7 +1073,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 295a386b406299f8
+    gantry.rs/intent-hash: 29b8d267723180d3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
@@ -1104,7 +1104,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: da8e04686ed735c1
+        gantry.rs/template-hash: 5c4c9db15b793fc6
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: in-and-out
@@ -1184,6 +1184,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1422,7 +1426,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ca1f676495f93cec
+    gantry.rs/intent-hash: 49235aced5a97eac
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1458,7 +1462,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 8a7b9fb5c61c8ca3
+        gantry.rs/template-hash: c91c67099a4febe4
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
@@ -1558,6 +1562,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1603,6 +1611,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: in-and-out
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: in-and-out-broker-0-990cd821
@@ -1825,7 +1842,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: cd2d5ab5fde45380
+    gantry.rs/intent-hash: 3d2b5188eabf2069
     gantry.rs/requested: "{\"size\":\"100Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1861,7 +1878,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 2320d3fbe9d3dc55
+        gantry.rs/template-hash: 6130c09c04935f3a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
@@ -1961,6 +1978,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -2006,6 +2027,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: in-and-out
+            gantry.rs/component: broker
+            gantry.rs/group: "1"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: in-and-out-broker-1-64caf8f5

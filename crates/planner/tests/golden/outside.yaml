@@ -1075,7 +1075,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5454aa4711ed95f5
+    gantry.rs/intent-hash: 80e27453719bb395
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
@@ -1106,7 +1106,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 2376a1a581600d2c
+        gantry.rs/template-hash: 4eefddac9b76e810
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: outside
@@ -1195,6 +1195,8 @@ spec:
         resources:
           limits:
             memory: 256Mi
+          requests:
+            cpu: 25m
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

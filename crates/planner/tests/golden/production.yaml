@@ -1264,7 +1264,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 709fdd7450737ec7
+    gantry.rs/intent-hash: 7a35e8afbde59fd5
   labels:
     app.kubernetes.io/component: relay
     app.kubernetes.io/instance: orders
@@ -1292,7 +1292,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/relayed-groups: "32"
-        gantry.rs/template-hash: 1271e8ff962598a4
+        gantry.rs/template-hash: 17d69f69bbec1477
       labels:
         app.kubernetes.io/component: relay
         app.kubernetes.io/instance: orders
@@ -1362,8 +1362,6 @@ spec:
           periodSeconds: 2
           timeoutSeconds: 1
         resources:
-          limits:
-            memory: 256Mi
           requests:
             cpu: 100m
             memory: 32Mi

@@ -581,7 +581,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4ed5c8eb4d9e8597
+    gantry.rs/intent-hash: a714a6b7deea8210
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
@@ -612,7 +612,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 583ab062abe80f04
+        gantry.rs/template-hash: d70eec9fa1ca0da7
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: quickstart
@@ -689,6 +689,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -907,7 +911,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: fcc7c3a5df3a2302
+    gantry.rs/intent-hash: 3f130a7913188bec
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -943,7 +947,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: db037c2ab45e70ea
+        gantry.rs/template-hash: 34163f11f911cf09
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: quickstart
@@ -1043,6 +1047,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1088,6 +1096,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: quickstart
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: quickstart-broker-0-d9b271a7
@@ -1203,7 +1220,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 171be92814eb60d4
+    gantry.rs/intent-hash: 76426ca62ea2e61a
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: quickstart
@@ -1236,7 +1253,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 711652be47253125
+        gantry.rs/template-hash: b3744eac47c880d3
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: quickstart
@@ -1313,6 +1330,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 128Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1451,7 +1472,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 79bda420d2d5d7d6
+    gantry.rs/intent-hash: f95d1d38f6453e60
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: quickstart
@@ -1484,7 +1505,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 8f938faa8846fed5
+        gantry.rs/template-hash: e09b0bdb4990e16f
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: quickstart
@@ -1570,6 +1591,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 128Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

@@ -664,7 +664,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ccf6a4b6c8fea780
+    gantry.rs/intent-hash: 9a3f90b7ccbe0d8d
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: secured
@@ -695,7 +695,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: b8e82106b24955d1
+        gantry.rs/template-hash: 51c49a8da3cc10ce
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: secured
@@ -772,6 +772,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1010,7 +1014,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5fd95bd115b2f215
+    gantry.rs/intent-hash: 4af9c63463217e9f
     gantry.rs/requested: "{\"size\":\"20Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1046,7 +1050,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 6e4e12f9b6432895
+        gantry.rs/template-hash: 16736ed154967466
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: secured
@@ -1146,6 +1150,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1191,6 +1199,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: secured
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: secured-broker-0-2546cccf

@@ -685,7 +685,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9f0ef0b2b7b3b072
+    gantry.rs/intent-hash: 02956431b1b8f434
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
@@ -716,7 +716,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: b8ecbdd9e8e8d040
+        gantry.rs/template-hash: f5be45152f8e4e49
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: mq
@@ -793,6 +793,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1011,7 +1015,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6e57dafb4b4b9942
+    gantry.rs/intent-hash: b3efa415184de48b
     gantry.rs/requested: "{\"size\":\"10Gi\"}"
   labels:
     app.kubernetes.io/component: broker
@@ -1047,7 +1051,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 5a5ff28a9e1cf7ba
+        gantry.rs/template-hash: bf9251e7ee294833
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: mq
@@ -1147,6 +1151,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 256Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1192,6 +1200,15 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        nodeTaintsPolicy: Honor
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
           name: mq-broker-0-6a431f73
@@ -1337,7 +1354,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 56af12b94421a32b
+    gantry.rs/intent-hash: 25967c44e86c11b9
   labels:
     app.kubernetes.io/component: proxy
     app.kubernetes.io/instance: mq
@@ -1370,7 +1387,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 1eab9ec1460e9b0e
+        gantry.rs/template-hash: 5c5fec17102894bb
       labels:
         app.kubernetes.io/component: proxy
         app.kubernetes.io/instance: mq
@@ -1450,6 +1467,7 @@ spec:
         resources:
           requests:
             cpu: 500m
+            memory: 128Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1655,7 +1673,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: b5e5377ec8bf3fa6
+    gantry.rs/intent-hash: e362bac8c01737cb
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
@@ -1688,7 +1706,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 99b3ae9a8b347d51
+        gantry.rs/template-hash: 58c670765072cdab
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: mq
@@ -1774,6 +1792,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 100m
+            memory: 128Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -1882,7 +1904,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 48ecc6ffedc37949
+    gantry.rs/intent-hash: 7df4991df8154285
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
@@ -1915,7 +1937,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: b2cb8ab55e537095
+        gantry.rs/template-hash: 1a98c736189582d6
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
@@ -2001,6 +2023,10 @@ spec:
             scheme: HTTP
           periodSeconds: 2
           timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 25m
+            memory: 64Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:

@@ -66,6 +66,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("namespaceLimits", json!({ "topics": 5 }), Nothing),
         ("serviceAccountName", json!("x"), ALL),
         ("userIds", json!("Platform"), ALL),
+        ("scheduling", json!({ "priorityClassName": "x" }), ALL),
         ("dns.clusterDomain", json!("x.local"), ALL),
         ("nameServers.replicas", json!(3), Pods),
         ("nameServers.warmUp", json!("20s"), NAMESRV),

@@ -250,7 +250,7 @@ fn examples() -> Vec<PathBuf> {
     files
 }
 
-fn objects(manifest: &str) -> Vec<Object> {
+pub fn objects(manifest: &str) -> Vec<Object> {
     let validated = manifest::load(manifest).unwrap();
     let mut observed = world::new_cluster(&validated);
     observed.operator.monitoring_kinds = true;

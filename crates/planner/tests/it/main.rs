@@ -5,4 +5,5 @@ mod fields;
 mod golden;
 mod model;
 mod rehearsal;
+mod scheduling;
 mod world;

@@ -24,21 +24,15 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
-    - jsonPath: .spec.brokers.groups
-      name: DESIRED
-      type: integer
-    - jsonPath: .status.brokers.groups
+    - jsonPath: .status.summary.groups
       name: GROUPS
-      type: integer
-    - jsonPath: .status.brokers.writableGroups
-      name: WRITABLE
-      type: integer
-    - jsonPath: .status.brokers.members
-      name: MEMBERS
-      type: integer
-    - jsonPath: .status.brokers.inSyncMembers
-      name: INSYNC
-      type: integer
+      type: string
+    - jsonPath: .status.summary.replicas
+      name: REPLICAS
+      type: string
+    - jsonPath: .status.summary.disk
+      name: DISK
+      type: string
     - jsonPath: .status.version
       name: VERSION
       type: string
@@ -450,10 +444,10 @@ spec:
                     type: string
                   groups:
                     default: 2
-                    description: "The number of broker groups, 0 to 64. Default: 2. Staged."
+                    description: "The number of broker groups, 1 to 64; only `gantry up` also takes 0, for name servers alone. Default: 2. Staged."
                     format: int32
                     maximum: 64
-                    minimum: 0
+                    minimum: 1
                     type: integer
                   podTemplate:
                     description: >-
@@ -530,7 +524,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
@@ -640,9 +634,7 @@ spec:
                         type: string
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the brokers. Restart.
                     properties:
                       affinity:
@@ -692,12 +684,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -790,12 +782,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -809,7 +801,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   slaveRead:
                     default: true
                     description: "Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live."
@@ -986,13 +978,11 @@ spec:
                     type: object
                 type: object
               console:
-                default: {}
                 description: >-
                   The web console on Kubernetes; `gantry up` serves a console regardless of this
                   field.
                 properties:
                   enabled:
-                    default: false
                     description: "Whether the console is deployed. Default: false. Live."
                     type: boolean
                   hosts:
@@ -1030,11 +1020,9 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   readOnly:
-                    default: false
                     description: "Whether the console rejects all changes. Default: false. Restart."
                     type: boolean
                   resources:
-                    default: {}
                     description: CPU and memory of the console. Restart.
                     properties:
                       limits:
@@ -1050,12 +1038,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default: {}
                     description: Pod scheduling of the console. Restart.
                     properties:
                       affinity:
@@ -1105,12 +1092,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -1203,12 +1190,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -1324,14 +1311,12 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the controllers. Restart.
                     properties:
                       affinity:
@@ -1381,12 +1366,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -1479,12 +1464,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -1498,7 +1483,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   storage:
                     default:
                       size: 2Gi
@@ -1558,7 +1543,6 @@ spec:
                     type: string
                 type: object
               gateway:
-                default: {}
                 description: The gateway for MQTT and AMQP 1.0 (JMS).
                 properties:
                   autoscaling:
@@ -1587,13 +1571,11 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
@@ -1610,14 +1592,12 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    default: 2
                     description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     description: CPU and memory of each pod. Restart.
                     properties:
                       limits:
@@ -1633,14 +1613,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     description: Pod scheduling. Restart.
                     properties:
                       affinity:
@@ -1690,12 +1667,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -1788,12 +1765,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -1807,9 +1784,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     description: The Service in front of the pods.
                     properties:
                       annotations:
@@ -1821,7 +1797,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
@@ -1994,10 +1969,8 @@ spec:
                           type: integer
                       type: object
                     port:
-                      description: >-
-                        The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses
-                        this port minus 2. Restart of brokers if the listener is named `internal` or has
-                        type `HostNetwork`, otherwise live.
+                      default: 10911
+                      description: "The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Default: 10911. Restart of brokers if the listener is named `internal` or has type `HostNetwork`, otherwise live."
                       format: int32
                       maximum: 65535
                       minimum: 1024
@@ -2028,7 +2001,6 @@ spec:
                       type: string
                   required:
                   - name
-                  - port
                   - type
                   type: object
                   x-kubernetes-validations:
@@ -2202,14 +2174,12 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     description: Pod scheduling of the name servers. Restart.
                     properties:
                       affinity:
@@ -2259,12 +2229,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -2357,12 +2327,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -2376,7 +2346,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   warmUp:
                     description: "The longest time a starting name server waits for brokers to register before it becomes ready; it ends early once registrations stop arriving. A duration up to `10m`. Default: `10s`. Restart."
                     maxLength: 32
@@ -2436,7 +2406,6 @@ spec:
                     type: boolean
                 type: object
               proxy:
-                default: {}
                 description: >-
                   The proxy, for gRPC clients and for Java clients that can reach only one
                   address.
@@ -2467,13 +2436,11 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     description: Additional settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     description: "Whether the servers are deployed. Default: false. Live."
                     type: boolean
                   networkPolicyPeers:
@@ -2498,11 +2465,9 @@ spec:
                         minLength: 1
                         type: string
                       enabled:
-                        default: true
                         description: "Whether the proxy serves the port. Default: true. Restart."
                         type: boolean
                       service:
-                        default: {}
                         description: >-
                           The port's own Service, `NAME-remoting`. `proxy.service` never exposes this
                           port.
@@ -2522,7 +2487,6 @@ spec:
                             minimum: 1
                             type: integer
                           type:
-                            default: ClusterIP
                             description: "The type of the Service, which determines the default of `advertised`. Default: `ClusterIP`. Restart."
                             enum:
                             - ClusterIP
@@ -2532,14 +2496,12 @@ spec:
                         type: object
                     type: object
                   replicas:
-                    default: 2
                     description: "The number of pods, 1 to 64. Default: 2. Live."
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     description: CPU and memory of each pod. Restart.
                     properties:
                       limits:
@@ -2555,14 +2517,11 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     description: Pod scheduling. Restart.
                     properties:
                       affinity:
@@ -2612,12 +2571,12 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
-                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. Default: `Preferred`."
+                        description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
@@ -2710,12 +2669,12 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         description: "Whether pods are spread over zones. Default: `Preferred`."
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
@@ -2729,9 +2688,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     description: The Service in front of the pods.
                     properties:
                       annotations:
@@ -2743,7 +2701,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
                         - ClusterIP
@@ -2793,7 +2750,7 @@ spec:
                           maxLength: 32
                           nullable: true
                           x-kubernetes-preserve-unknown-fields: true
-                        description: "The requested amounts by resource, such as `cpu: 500m`."
+                        description: "The requested amounts by resource, such as `cpu: 500m`. Default: a small amount of CPU and of memory, each unless it has a limit."
                         maxProperties: 64
                         type: object
                     type: object
@@ -2922,6 +2879,176 @@ spec:
                 - fieldPath: .time
                   message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
                   rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
+              scheduling:
+                description: >-
+                  Pod scheduling of all roles except the relays. A field in a role's own
+                  `scheduling` replaces the one here. Restart.
+                properties:
+                  affinity:
+                    description: Affinity of the pods, in addition to `antiAffinity` and `zones`.
+                    properties:
+                      nodeAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            properties:
+                              nodeSelectorTerms:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      podAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                      podAntiAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                    type: object
+                  antiAffinity:
+                    description: "Whether the replicas of one broker group, or the pods of another role, run on different nodes. With `Preferred`, brokers and controllers share a node only if no other can take them. Default: `Preferred`."
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  minZones:
+                    description: "The number of zones to spread over, even while fewer have nodes: a pod then stays `Pending` instead of sharing a zone. It becomes `minDomains` of the spread constraint. Requires `zoneSpread: Required`."
+                    format: int32
+                    maximum: 16
+                    minimum: 1
+                    type: integer
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    description: Labels that a node must have.
+                    maxProperties: 64
+                    type: object
+                  priorityClassName:
+                    description: Priority class of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  runtimeClassName:
+                    description: Runtime class of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  schedulerName:
+                    description: Scheduler of the pods.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  tolerations:
+                    description: Tolerations of the pods.
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  topologySpreadConstraints:
+                    description: Topology spread constraints of the pods, in addition to `zoneSpread`.
+                    items:
+                      properties:
+                        labelSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                nullable: true
+                                type: string
+                              type: object
+                          type: object
+                        matchLabelKeys:
+                          items:
+                            type: string
+                          type: array
+                        maxSkew:
+                          type: integer
+                        minDomains:
+                          type: integer
+                        nodeAffinityPolicy:
+                          type: string
+                        nodeTaintsPolicy:
+                          type: string
+                        topologyKey:
+                          type: string
+                        whenUnsatisfiable:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  zoneSpread:
+                    description: "Whether pods are spread over zones. Default: `Preferred`."
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  zones:
+                    description: "Pins each broker group to one zone: broker group g runs in the zone at index g modulo the length of this list. Requires `zoneSpread: Disabled`."
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .zones
+                  message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                  rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
               serviceAccountName:
                 description: "An existing service account for all pods. Default: one that the operator creates, named `metadata.name`. Restart."
                 maxLength: 253
@@ -3507,7 +3634,9 @@ spec:
                     format: int32
                     type: integer
                   selector:
-                    description: The label selector of the broker pods.
+                    description: >-
+                      The label selector of the masters' pods, one for each broker group, which an
+                      autoscaler counts as the replicas.
                     maxLength: 1024
                     type: string
                   writableGroups:
@@ -3963,6 +4092,33 @@ spec:
                     maxItems: 64
                     type: array
                 type: object
+              summary:
+                default:
+                  disk: ""
+                  groups: ""
+                  replicas: ""
+                description: The columns of `kubectl get`.
+                properties:
+                  disk:
+                    default: ""
+                    description: >-
+                      The usage of the fullest broker's disk, such as `42%`; empty if no broker
+                      reports it.
+                    maxLength: 1024
+                    type: string
+                  groups:
+                    default: ""
+                    description: >-
+                      The broker groups that accept messages, and `spec.brokers.groups`, such as
+                      `2/2`.
+                    maxLength: 1024
+                    type: string
+                  replicas:
+                    default: ""
+                    description: The replicas that are in sync, and all replicas, such as `6/6`.
+                    maxLength: 1024
+                    type: string
+                type: object
               targetVersion:
                 description: The version that pods are being updated to.
                 maxLength: 1024
@@ -4090,21 +4246,15 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: STATUS
       type: string
-    - jsonPath: .spec.brokers.groups
-      name: DESIRED
-      type: integer
-    - jsonPath: .status.brokers.groups
+    - jsonPath: .status.summary.groups
       name: GROUPS
-      type: integer
-    - jsonPath: .status.brokers.writableGroups
-      name: WRITABLE
-      type: integer
-    - jsonPath: .status.brokers.members
-      name: MEMBERS
-      type: integer
-    - jsonPath: .status.brokers.inSyncMembers
-      name: INSYNC
-      type: integer
+      type: string
+    - jsonPath: .status.summary.replicas
+      name: REPLICAS
+      type: string
+    - jsonPath: .status.summary.disk
+      name: DISK
+      type: string
     - jsonPath: .status.version
       name: VERSION
       type: string
@@ -4454,7 +4604,7 @@ spec:
                     default: 2
                     format: int32
                     maximum: 64
-                    minimum: 0
+                    minimum: 1
                     type: integer
                   podTemplate:
                     type: object
@@ -4609,9 +4759,7 @@ spec:
                         type: string
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -4659,11 +4807,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -4749,11 +4897,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -4766,7 +4914,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   slaveRead:
                     default: true
                     type: boolean
@@ -4917,10 +5065,8 @@ spec:
                     type: object
                 type: object
               console:
-                default: {}
                 properties:
                   enabled:
-                    default: false
                     type: boolean
                   hosts:
                     items:
@@ -4948,10 +5094,8 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   readOnly:
-                    default: false
                     type: boolean
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -4969,7 +5113,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -5017,11 +5160,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -5107,11 +5250,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -5211,9 +5354,7 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -5261,11 +5402,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -5351,11 +5492,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -5368,7 +5509,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   storage:
                     default:
                       size: 2Gi
@@ -5420,7 +5561,6 @@ spec:
                     type: string
                 type: object
               gateway:
-                default: {}
                 properties:
                   autoscaling:
                     properties:
@@ -5444,12 +5584,10 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     type: boolean
                   networkPolicyPeers:
                     items:
@@ -5461,13 +5599,11 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    default: 2
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -5485,9 +5621,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     properties:
                       affinity:
                         properties:
@@ -5535,11 +5668,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -5625,11 +5758,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -5642,9 +5775,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     properties:
                       annotations:
                         additionalProperties:
@@ -5654,7 +5786,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         enum:
                         - ClusterIP
                         - NodePort
@@ -5792,6 +5923,7 @@ spec:
                           type: integer
                       type: object
                     port:
+                      default: 10911
                       format: int32
                       maximum: 65535
                       minimum: 1024
@@ -5819,7 +5951,6 @@ spec:
                       type: string
                   required:
                   - name
-                  - port
                   - type
                   type: object
                   x-kubernetes-validations:
@@ -5968,9 +6099,7 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
+                    default: {}
                     properties:
                       affinity:
                         properties:
@@ -6018,11 +6147,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -6108,11 +6237,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -6125,7 +6254,7 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   warmUp:
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h|d))+$
@@ -6172,7 +6301,6 @@ spec:
                     type: boolean
                 type: object
               proxy:
-                default: {}
                 properties:
                   autoscaling:
                     properties:
@@ -6196,12 +6324,10 @@ spec:
                     - min
                     type: object
                   config:
-                    default: {}
                     maxProperties: 128
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   enabled:
-                    default: false
                     type: boolean
                   networkPolicyPeers:
                     items:
@@ -6219,10 +6345,8 @@ spec:
                         minLength: 1
                         type: string
                       enabled:
-                        default: true
                         type: boolean
                       service:
-                        default: {}
                         properties:
                           annotations:
                             additionalProperties:
@@ -6237,7 +6361,6 @@ spec:
                             minimum: 1
                             type: integer
                           type:
-                            default: ClusterIP
                             enum:
                             - ClusterIP
                             - NodePort
@@ -6246,13 +6369,11 @@ spec:
                         type: object
                     type: object
                   replicas:
-                    default: 2
                     format: int32
                     maximum: 64
                     minimum: 1
                     type: integer
                   resources:
-                    default: {}
                     properties:
                       limits:
                         additionalProperties:
@@ -6270,9 +6391,6 @@ spec:
                         type: object
                     type: object
                   scheduling:
-                    default:
-                      antiAffinity: Preferred
-                      zoneSpread: Preferred
                     properties:
                       affinity:
                         properties:
@@ -6320,11 +6438,11 @@ spec:
                             type: object
                         type: object
                       antiAffinity:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       minZones:
                         format: int32
@@ -6410,11 +6528,11 @@ spec:
                         maxItems: 64
                         type: array
                       zoneSpread:
-                        default: Preferred
                         enum:
                         - Required
                         - Preferred
                         - Disabled
+                        - null
                         type: string
                       zones:
                         items:
@@ -6427,9 +6545,8 @@ spec:
                     x-kubernetes-validations:
                     - fieldPath: .zones
                       message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
-                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
                   service:
-                    default: {}
                     properties:
                       annotations:
                         additionalProperties:
@@ -6439,7 +6556,6 @@ spec:
                         maxProperties: 64
                         type: object
                       type:
-                        default: ClusterIP
                         enum:
                         - ClusterIP
                         - NodePort
@@ -6576,6 +6692,162 @@ spec:
                 - fieldPath: .time
                   message: must be a date and time with its zone, such as 2026-12-24T10:15:00Z
                   rule: "!has(self.time) || self.time.matches('^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$')"
+              scheduling:
+                properties:
+                  affinity:
+                    properties:
+                      nodeAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            properties:
+                              nodeSelectorTerms:
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type: array
+                            type: object
+                        type: object
+                      podAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                      podAntiAffinity:
+                        properties:
+                          preferredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                          requiredDuringSchedulingIgnoredDuringExecution:
+                            items:
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            type: array
+                        type: object
+                    type: object
+                  antiAffinity:
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  minZones:
+                    format: int32
+                    maximum: 16
+                    minimum: 1
+                    type: integer
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  priorityClassName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  runtimeClassName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  schedulerName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  tolerations:
+                    items:
+                      properties:
+                        effect:
+                          type: string
+                        key:
+                          type: string
+                        operator:
+                          type: string
+                        tolerationSeconds:
+                          type: integer
+                        value:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  topologySpreadConstraints:
+                    items:
+                      properties:
+                        labelSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                nullable: true
+                                type: string
+                              type: object
+                          type: object
+                        matchLabelKeys:
+                          items:
+                            type: string
+                          type: array
+                        maxSkew:
+                          type: integer
+                        minDomains:
+                          type: integer
+                        nodeAffinityPolicy:
+                          type: string
+                        nodeTaintsPolicy:
+                          type: string
+                        topologyKey:
+                          type: string
+                        whenUnsatisfiable:
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                  zoneSpread:
+                    enum:
+                    - Required
+                    - Preferred
+                    - Disabled
+                    - null
+                    type: string
+                  zones:
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .zones
+                  message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                  rule: "!has(self.zones) || self.zones.size() == 0 || (has(self.zoneSpread) && self.zoneSpread == 'Disabled')"
               serviceAccountName:
                 maxLength: 253
                 minLength: 1
@@ -7383,6 +7655,25 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                type: object
+              summary:
+                default:
+                  disk: ""
+                  groups: ""
+                  replicas: ""
+                properties:
+                  disk:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  groups:
+                    default: ""
+                    maxLength: 1024
+                    type: string
+                  replicas:
+                    default: ""
+                    maxLength: 1024
+                    type: string
                 type: object
               targetVersion:
                 maxLength: 1024

@@ -273,6 +273,7 @@ fn cluster_cases() -> Vec<Case> {
             [sized(json!("10GiB")), sized(json!(10_737_418_240_u64))],
             [sized(json!(10_737_418_240_u64)), sized(json!("9GiB"))],
         ),
+        case(zones, zoned("Disabled"), json!({ "scheduling": { "zones": ["a"] } })),
         case(zones, brokers(zoned("Disabled")), brokers(zoned("Required"))),
         case(
             zones,

@@ -1,6 +1,8 @@
-//! The `Redundant` condition: whether acknowledged messages survive the loss of one broker.
+//! The `Redundant` condition: whether acknowledged messages survive the loss of one broker, or of its node.
 
-use manifest::cluster::status::GroupState;
+use std::collections::BTreeMap;
+
+use manifest::cluster::status::{GroupState, GroupStatus};
 use manifest::cluster::{FlushMode, ReplicationMode, StorageType};
 
 use crate::status::conditions::{ConditionState, View, state};
@@ -44,6 +46,9 @@ impl View<'_, '_> {
         if let Some(unknown) = unresponsive.into_iter().flatten().next() {
             return unknown;
         }
+        if let Some(text) = self.groups.iter().find_map(|group| self.shared_node(group)) {
+            return state("False", "SharedNode", text);
+        }
 
         let flush = match brokers.flush_mode {
             FlushMode::Sync => "power loss included",
@@ -60,5 +65,28 @@ impl View<'_, '_> {
             "AllGroupsRedundant",
             format!("each broker group survives the loss of one replica, {flush}{alone}"),
         )
+    }
+
+    /// Describes a node that has several of a group's in-sync replicas, if there is one.
+    fn shared_node(&self, group: &GroupStatus) -> Option<String> {
+        let observed = self.desired.observed;
+        if observed.is_local {
+            return None;
+        }
+
+        let mut by_node: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for member in group.members.iter().filter(|member| group.in_sync.contains(&member.ordinal)) {
+            let pod = observed.pods.iter().find(|pod| pod.name == member.pod);
+            if let Some(node) = pod.and_then(|pod| pod.node.as_deref()) {
+                by_node.entry(node).or_default().push(&member.pod);
+            }
+        }
+
+        let (node, pods) = by_node.into_iter().find(|(_, pods)| pods.len() > 1)?;
+        Some(format!(
+            "{} share node {node}; when another node has room, delete one of these pods, or replace its volume if that is \
+             local",
+            pods.join(", ")
+        ))
     }
 }

@@ -18,7 +18,7 @@ struct Replicas<'a, 'b> {
     workload: &'a ObservedWorkload<'b>,
     /// The section of the spec that schedules them.
     role: &'static str,
-    scheduling: &'a Scheduling,
+    scheduling: Scheduling,
 }
 
 impl View<'_, '_> {
@@ -59,12 +59,12 @@ impl View<'_, '_> {
         let groups = members.groups.values().map(|group| Replicas {
             workload: &group.workload,
             role: "brokers",
-            scheduling: &spec.brokers.scheduling,
+            scheduling: spec.scheduling_of(&spec.brokers.scheduling),
         });
         let controllers = spec.controllers_in_effect().map(|controllers| Replicas {
             workload: &members.controllers.workload,
             role: "controllers",
-            scheduling: &controllers.scheduling,
+            scheduling: spec.scheduling_of(&controllers.scheduling),
         });
         groups.chain(controllers).filter(|replicas| replicas.count() > 1).collect()
     }

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 mod closed_services;
 mod lost_nodes;
+mod nodes;
 mod redirects;
 mod zones;
 
@@ -34,10 +35,7 @@ fn controllers_are_initialized_once_after_their_identity_is_recorded() {
     );
     assert!(recorded < position(|action| matches!(action, Action::Command { .. })));
     assert_eq!(disruptions(steps(&run)), ["initialize"]);
-    assert_eq!(
-        (scenario.plan().steps, scenario.reason("Redundant").as_str()),
-        (vec![], "AllGroupsRedundant")
-    );
+    assert_eq!(scenario.plan().steps, []);
 }
 
 #[test]

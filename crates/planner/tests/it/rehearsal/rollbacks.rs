@@ -37,6 +37,23 @@ fn the_last_version_before_1_and_1_are_neighbours() {
 }
 
 #[test]
+fn a_cluster_that_names_no_version_needs_room_for_the_segments_of_the_one_it_runs() {
+    let small = ("brokers.storage", json!({ "type": "EmptyDir", "size": "1Gi" }));
+    let large = ("brokers.storage", json!({ "type": "EmptyDir", "size": "4Gi" }));
+    let light = [
+        ("brokers.replication.mode", json!("Async")),
+        ("brokers.flush.mode", json!("Async")),
+        ("version", json!(null)),
+    ];
+    let observed = settled(&manifest(&[large]), &OperatorSettings::default(), now());
+
+    let run = simulate(&manifest(&[&light[..], &[small]].concat()), &observed, now());
+
+    let refused = Report::of(&observed, &run, Vec::new(), Vec::new()).refused;
+    assert!(refused[0].contains("must be at least 4Gi"), "{refused:?}");
+}
+
+#[test]
 fn a_store_that_has_chosen_small_segments_cannot_go_back() {
     let (refused, restarts) = change_version("1.0.0", "0.3.0", &[SMALL_SEGMENTS]);
     assert!(
