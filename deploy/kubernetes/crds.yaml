@@ -1583,7 +1583,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    - jsonPath: .spec.brokers.replication.mode
+    - jsonPath: .status.effective.replicationMode
       name: MODE
       priority: 1
       type: string
@@ -1615,8 +1615,7 @@ spec:
                     - Allow
                     type: string
                   enabled:
-                    default: false
-                    description: "Whether clients must authenticate. Default: false. Live."
+                    description: "Whether clients must authenticate. Default: true. Live."
                     type: boolean
                   enforcement:
                     default: Enforce
@@ -1964,8 +1963,7 @@ spec:
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
                       mode:
-                        default: Async
-                        description: "Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default: `Async`. Live."
+                        description: "Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default: `Sync`; `Async` with `EmptyDir`. Live."
                         enum:
                         - Async
                         - Sync
@@ -2010,8 +2008,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   replicasPerGroup:
-                    default: 2
-                    description: "Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged."
+                    description: "Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 3. Staged."
                     format: int32
                     maximum: 5
                     minimum: 1
@@ -2037,8 +2034,7 @@ spec:
                         minimum: 1
                         type: integer
                       mode:
-                        default: Async
-                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync replicas have stored the message. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted."
+                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync replicas have stored the message. Default: `Controller`; `Async` with one replica or `EmptyDir`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted."
                         enum:
                         - Async
                         - Sync
@@ -2407,7 +2403,7 @@ spec:
                         minLength: 1
                         type: string
                       whenFull:
-                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` deletes only consumed ones, and rejects sends if that is not enough. Default: `DeleteOldest`. Live."
+                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` deletes only consumed ones, and rejects sends if that is not enough. Default: `RejectSends`. Live."
                         enum:
                         - DeleteOldest
                         - RejectSends
@@ -2459,13 +2455,13 @@ spec:
                   rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
                 - fieldPath: .replication.mode
                   message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
-                  rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
+                  rule: "!has(self.replication.mode) || self.replication.mode != 'Sync' || !has(self.replicasPerGroup) || self.replicasPerGroup >= 2"
                 - fieldPath: .replication.requiredAcks
                   message: only with replication.mode Sync, and at most replicasPerGroup
-                  rule: "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.requiredAcks) || (has(self.replication.mode) && self.replication.mode == 'Sync' && (!has(self.replicasPerGroup) || self.replication.requiredAcks <= self.replicasPerGroup))"
                 - fieldPath: .replication.minInSyncReplicas
                   message: only with replication.mode Controller, and at most replicasPerGroup
-                  rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.minInSyncReplicas) || ((!has(self.replication.mode) || self.replication.mode == 'Controller') && (!has(self.replicasPerGroup) || self.replication.minInSyncReplicas <= self.replicasPerGroup))"
                 - fieldPath: .groupNameTemplate
                   message: "cannot change: clients and stored data know groups by it"
                   rule: >-
@@ -2478,7 +2474,9 @@ spec:
                     self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
-                  rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
+                  rule: >-
+                    self.storage.type != 'EmptyDir' || !has(self.flush.mode) || self.flush.mode ==
+                    'Async'
                 - fieldPath: .config
                   message: >-
                     keys that define a member's identity cannot be set; remove them. Instead of
@@ -3425,8 +3423,7 @@ spec:
                   nodePort:
                     addressType: ExternalIP
                   port: 10911
-                  tls:
-                    mode: Disabled
+                  tls: {}
                   type: PodService
                 description: "The listeners through which clients reach brokers, at most 8; one must be named `internal`. Default: one of type `PodService` at 10911. Restart."
                 items:
@@ -3524,8 +3521,7 @@ spec:
                       description: TLS settings of the listener.
                       properties:
                         mode:
-                          default: Disabled
-                          description: "Whether clients may or must use TLS. Default: `Disabled`. Live."
+                          description: "Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`, otherwise `Required`. Live."
                           enum:
                           - Disabled
                           - Permissive
@@ -4603,7 +4599,7 @@ spec:
                 description: "Stops all pods. Their volumes are kept. Default: false. Staged."
                 type: boolean
               tls:
-                description: TLS settings; if absent, connections are not encrypted.
+                description: TLS settings.
                 properties:
                   alternativeNames:
                     description: >-
@@ -4690,8 +4686,7 @@ spec:
                     - Required
                     type: string
                   internal:
-                    default: Disabled
-                    description: "Whether connections between servers use TLS. Default: `Disabled`. Staged."
+                    description: "Whether connections between servers use TLS. Default: `Required`. Staged."
                     enum:
                     - Disabled
                     - Required
@@ -4773,20 +4768,10 @@ spec:
                 self.clusterName == oldSelf.clusterName)
             - fieldPath: .controllers
               message: only with brokers.replication.mode Controller; remove it
-              rule: self.brokers.replication.mode == 'Controller' || !has(self.controllers)
+              rule: "!has(self.controllers) || !has(self.brokers.replication.mode) || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .brokers.replication.mode
               message: "cannot change from Controller to another mode: nothing would elect masters any more"
-              rule: >-
-                oldSelf.brokers.replication.mode != 'Controller' ||
-                self.brokers.replication.mode == 'Controller'
-            - fieldPath: .acl.superUserSecretRef
-              message: "required with acl.enabled: the cluster cannot be administered without a super user"
-              rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
-            - fieldPath: .listeners
-              message: >-
-                a listener with tls.mode Permissive or Required needs spec.tls, which
-                configures the certificate issuer
-              rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
+              rule: "!has(oldSelf.brokers.replication.mode) || !has(self.brokers.replication.mode) || oldSelf.brokers.replication.mode != 'Controller' || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .listeners
               message: >-
                 one listener must be named internal and have type PodIP, PodService, NodeLocal
@@ -5248,7 +5233,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -5322,6 +5307,62 @@ spec:
                     description: The number of controllers.
                     format: int32
                     type: integer
+                type: object
+              effective:
+                description: The accepted values of the fields whose defaults follow the cluster's version.
+                properties:
+                  aclEnabled:
+                    description: The value of `acl.enabled`.
+                    type: boolean
+                  flushMode:
+                    description: The value of `brokers.flush.mode`.
+                    enum:
+                    - Async
+                    - Sync
+                    type: string
+                  internalTls:
+                    description: The value of `tls.internal`.
+                    enum:
+                    - Disabled
+                    - Required
+                    type: string
+                  listenerTls:
+                    additionalProperties:
+                      description: Whether clients may or must use TLS.
+                      enum:
+                      - Disabled
+                      - Permissive
+                      - Required
+                      nullable: true
+                      type: string
+                    description: The value of `tls.mode` of each listener.
+                    maxProperties: 64
+                    type: object
+                  replicasPerGroup:
+                    description: The value of `brokers.replicasPerGroup`.
+                    format: int32
+                    type: integer
+                  replicationMode:
+                    description: The value of `brokers.replication.mode`.
+                    enum:
+                    - Async
+                    - Sync
+                    - Controller
+                    type: string
+                  whenFull:
+                    description: The value of `brokers.storage.whenFull`.
+                    enum:
+                    - DeleteOldest
+                    - RejectSends
+                    type: string
+                required:
+                - aclEnabled
+                - flushMode
+                - internalTls
+                - listenerTls
+                - replicasPerGroup
+                - replicationMode
+                - whenFull
                 type: object
               endpoints:
                 default:
@@ -5805,7 +5846,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    - jsonPath: .spec.brokers.replication.mode
+    - jsonPath: .status.effective.replicationMode
       name: MODE
       priority: 1
       type: string
@@ -5833,7 +5874,6 @@ spec:
                     - Allow
                     type: string
                   enabled:
-                    default: false
                     type: boolean
                   enforcement:
                     default: Enforce
@@ -6125,7 +6165,6 @@ spec:
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
                       mode:
-                        default: Async
                         enum:
                         - Async
                         - Sync
@@ -6163,7 +6202,6 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   replicasPerGroup:
-                    default: 2
                     format: int32
                     maximum: 5
                     minimum: 1
@@ -6185,7 +6223,6 @@ spec:
                         minimum: 1
                         type: integer
                       mode:
-                        default: Async
                         enum:
                         - Async
                         - Sync
@@ -6554,13 +6591,13 @@ spec:
                   rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
                 - fieldPath: .replication.mode
                   message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
-                  rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
+                  rule: "!has(self.replication.mode) || self.replication.mode != 'Sync' || !has(self.replicasPerGroup) || self.replicasPerGroup >= 2"
                 - fieldPath: .replication.requiredAcks
                   message: only with replication.mode Sync, and at most replicasPerGroup
-                  rule: "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.requiredAcks) || (has(self.replication.mode) && self.replication.mode == 'Sync' && (!has(self.replicasPerGroup) || self.replication.requiredAcks <= self.replicasPerGroup))"
                 - fieldPath: .replication.minInSyncReplicas
                   message: only with replication.mode Controller, and at most replicasPerGroup
-                  rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.minInSyncReplicas) || ((!has(self.replication.mode) || self.replication.mode == 'Controller') && (!has(self.replicasPerGroup) || self.replication.minInSyncReplicas <= self.replicasPerGroup))"
                 - fieldPath: .groupNameTemplate
                   message: "cannot change: clients and stored data know groups by it"
                   rule: >-
@@ -6573,7 +6610,9 @@ spec:
                     self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
-                  rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
+                  rule: >-
+                    self.storage.type != 'EmptyDir' || !has(self.flush.mode) || self.flush.mode ==
+                    'Async'
                 - fieldPath: .config
                   message: >-
                     keys that define a member's identity cannot be set; remove them. Instead of
@@ -7398,8 +7437,7 @@ spec:
                   nodePort:
                     addressType: ExternalIP
                   port: 10911
-                  tls:
-                    mode: Disabled
+                  tls: {}
                   type: PodService
                 items:
                   properties:
@@ -7476,7 +7514,6 @@ spec:
                       default: {}
                       properties:
                         mode:
-                          default: Disabled
                           enum:
                           - Disabled
                           - Permissive
@@ -8472,7 +8509,6 @@ spec:
                     - Required
                     type: string
                   internal:
-                    default: Disabled
                     enum:
                     - Disabled
                     - Required
@@ -8541,20 +8577,10 @@ spec:
                 self.clusterName == oldSelf.clusterName)
             - fieldPath: .controllers
               message: only with brokers.replication.mode Controller; remove it
-              rule: self.brokers.replication.mode == 'Controller' || !has(self.controllers)
+              rule: "!has(self.controllers) || !has(self.brokers.replication.mode) || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .brokers.replication.mode
               message: "cannot change from Controller to another mode: nothing would elect masters any more"
-              rule: >-
-                oldSelf.brokers.replication.mode != 'Controller' ||
-                self.brokers.replication.mode == 'Controller'
-            - fieldPath: .acl.superUserSecretRef
-              message: "required with acl.enabled: the cluster cannot be administered without a super user"
-              rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
-            - fieldPath: .listeners
-              message: >-
-                a listener with tls.mode Permissive or Required needs spec.tls, which
-                configures the certificate issuer
-              rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
+              rule: "!has(oldSelf.brokers.replication.mode) || !has(self.brokers.replication.mode) || oldSelf.brokers.replication.mode != 'Controller' || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .listeners
               message: >-
                 one listener must be named internal and have type PodIP, PodService, NodeLocal
@@ -8900,7 +8926,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -8957,6 +8983,53 @@ spec:
                     default: 0
                     format: int32
                     type: integer
+                type: object
+              effective:
+                properties:
+                  aclEnabled:
+                    type: boolean
+                  flushMode:
+                    enum:
+                    - Async
+                    - Sync
+                    type: string
+                  internalTls:
+                    enum:
+                    - Disabled
+                    - Required
+                    type: string
+                  listenerTls:
+                    additionalProperties:
+                      enum:
+                      - Disabled
+                      - Permissive
+                      - Required
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  replicasPerGroup:
+                    format: int32
+                    type: integer
+                  replicationMode:
+                    enum:
+                    - Async
+                    - Sync
+                    - Controller
+                    type: string
+                  whenFull:
+                    enum:
+                    - DeleteOldest
+                    - RejectSends
+                    type: string
+                required:
+                - aclEnabled
+                - flushMode
+                - internalTls
+                - listenerTls
+                - replicasPerGroup
+                - replicationMode
+                - whenFull
                 type: object
               endpoints:
                 default:

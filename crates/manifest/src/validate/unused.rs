@@ -3,7 +3,8 @@
 
 use crate::cluster::{ClusterSpec, FlushMode, IdleGroups, ListenerType, LostVolume, StorageType};
 use crate::cluster::{
-    Console, Flush, Frontend, LoadBalancer, NodePort, RemotingService, ScaleIn, ServiceType,
+    Console, Flush, Frontend, LoadBalancer, NodePort, RemotingService, ScaleIn, Scheduling, ServiceType,
+    Spread,
 };
 use crate::problem::Problem;
 
@@ -44,7 +45,8 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
             &format!("{path}.replicas"),
             &format!("{path}.autoscaling decides their number"),
         );
-        warn_if(!given.enabled && *given != Frontend::default(), path, &format!("{path}.enabled is false"));
+        let plain = Frontend { scheduling: without_defaults(&given.scheduling), ..given.clone() };
+        warn_if(!given.enabled && plain != Frontend::default(), path, &format!("{path}.enabled is false"));
     }
     let remoting = spec.proxy.remoting();
     warn_if(
@@ -74,8 +76,9 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         "spec.console.trustedHeader",
         "spec.acl is not enforced, so people log in with the console's password",
     );
+    let console = Console { scheduling: without_defaults(&spec.console.scheduling), ..spec.console.clone() };
     warn_if(
-        !spec.console.enabled && spec.console != Console::default(),
+        !console.enabled && console != Console::default(),
         "spec.console",
         "spec.console.enabled is false",
     );
@@ -111,6 +114,16 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         );
     }
     found
+}
+
+/// Releases before 1.0 had the API server store these defaults, also below a disabled role.
+fn without_defaults(scheduling: &Scheduling) -> Scheduling {
+    let named = |spread: Option<Spread>| spread.filter(|spread| *spread != Spread::default());
+    Scheduling {
+        anti_affinity: named(scheduling.anti_affinity),
+        zone_spread: named(scheduling.zone_spread),
+        ..scheduling.clone()
+    }
 }
 
 #[cfg(test)]

@@ -95,6 +95,14 @@ fn a_removed_field_is_ignored_with_its_former_default_and_else_rejected_by_name(
 }
 
 #[test]
+fn a_spec_with_all_the_defaults_of_the_previous_release_is_read_without_a_warning() {
+    let state = include_str!("../../../../tests/released/0.3.0-formats/local-cluster.json");
+    let state: Value = serde_json::from_str(state).unwrap();
+
+    assert_eq!(read(&state["manifest"]).unwrap().without_effect(), []);
+}
+
+#[test]
 fn a_topic_may_still_have_the_cleanup_policy_delete() {
     let problem = |policy: &str| {
         let spec = json!({ "clusterRef": { "name": "dev" }, "cleanupPolicy": policy });

@@ -783,6 +783,7 @@ data:
     brokerIP1=10.96.200.116
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -800,7 +801,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1aefd08cbd011b24
+    gantry.rs/intent-hash: b4b973adedf8bd11
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1060,8 +1061,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 825aef1431b7939b
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 112eeb62637729bd
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: one-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: one-sync
+  name: one-sync-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: one-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 80da1402601dacab
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: one-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: one-sync
+  name: one-sync-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: one-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.one-sync-broker-hl.default.svc.cluster.local\",\"*.one-sync-controller-hl.default.svc.cluster.local\",\"*.one-sync-namesrv-hl.default.svc.cluster.local\",\"10.96.190.29\",\"10.96.200.116\",\"10.96.63.102\",\"127.0.0.1\",\"localhost\",\"one-sync-namesrv\",\"one-sync-namesrv-0\",\"one-sync-namesrv-0.default\",\"one-sync-namesrv-0.default.svc\",\"one-sync-namesrv-0.default.svc.cluster.local\",\"one-sync-namesrv.default\",\"one-sync-namesrv.default.svc\",\"one-sync-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 7867b3882d53bf38
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: one-sync

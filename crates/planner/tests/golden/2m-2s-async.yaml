@@ -1057,6 +1057,7 @@ data:
     brokerIP1=10.96.195.236
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1077,6 +1078,7 @@ data:
     brokerIP1=10.96.195.237
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1094,7 +1096,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 058d1e93ce5fec03
+    gantry.rs/intent-hash: 99323a7474d76c89
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1473,6 +1475,7 @@ data:
     brokerIP1=10.96.199.197
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1493,6 +1496,7 @@ data:
     brokerIP1=10.96.199.198
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1510,7 +1514,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 06b1bcf19d744e71
+    gantry.rs/intent-hash: 00b829ff650d3f37
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1770,8 +1774,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 2802f75fccb1f29f
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: ed2352dc93166092
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-async
+  name: two-slaves-async-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: c32bf06ac350512f
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-async
+  name: two-slaves-async-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.two-slaves-async-broker-hl.default.svc.cluster.local\",\"*.two-slaves-async-controller-hl.default.svc.cluster.local\",\"*.two-slaves-async-namesrv-hl.default.svc.cluster.local\",\"10.96.184.99\",\"10.96.195.236\",\"10.96.195.237\",\"10.96.199.197\",\"10.96.199.198\",\"10.96.86.122\",\"10.96.86.123\",\"127.0.0.1\",\"localhost\",\"two-slaves-async-namesrv\",\"two-slaves-async-namesrv-0\",\"two-slaves-async-namesrv-0.default\",\"two-slaves-async-namesrv-0.default.svc\",\"two-slaves-async-namesrv-0.default.svc.cluster.local\",\"two-slaves-async-namesrv-1\",\"two-slaves-async-namesrv-1.default\",\"two-slaves-async-namesrv-1.default.svc\",\"two-slaves-async-namesrv-1.default.svc.cluster.local\",\"two-slaves-async-namesrv.default\",\"two-slaves-async-namesrv.default.svc\",\"two-slaves-async-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: d93f8e1abd1775cc
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-async

@@ -1057,6 +1057,7 @@ data:
     brokerIP1=10.96.33.79
     brokerPermission=6
     brokerRole=SYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1077,6 +1078,7 @@ data:
     brokerIP1=10.96.33.80
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1094,7 +1096,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 4e4b88b46d6647b1
+    gantry.rs/intent-hash: 34480e9cec90bff1
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1473,6 +1475,7 @@ data:
     brokerIP1=10.96.37.40
     brokerPermission=6
     brokerRole=SYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1493,6 +1496,7 @@ data:
     brokerIP1=10.96.37.41
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1510,7 +1514,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 797ef9e46c8b0051
+    gantry.rs/intent-hash: 2a879003c27dd6b9
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1770,8 +1774,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 97da47954317ec45
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 77e7d27cf7a8e954
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-sync
+  name: two-slaves-sync-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 40ad6aaefb05efa5
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-sync
+  name: two-slaves-sync-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.two-slaves-sync-broker-hl.default.svc.cluster.local\",\"*.two-slaves-sync-controller-hl.default.svc.cluster.local\",\"*.two-slaves-sync-namesrv-hl.default.svc.cluster.local\",\"10.96.227.22\",\"10.96.33.79\",\"10.96.33.80\",\"10.96.37.40\",\"10.96.37.41\",\"10.96.73.125\",\"10.96.73.126\",\"127.0.0.1\",\"localhost\",\"two-slaves-sync-namesrv\",\"two-slaves-sync-namesrv-0\",\"two-slaves-sync-namesrv-0.default\",\"two-slaves-sync-namesrv-0.default.svc\",\"two-slaves-sync-namesrv-0.default.svc.cluster.local\",\"two-slaves-sync-namesrv-1\",\"two-slaves-sync-namesrv-1.default\",\"two-slaves-sync-namesrv-1.default.svc\",\"two-slaves-sync-namesrv-1.default.svc.cluster.local\",\"two-slaves-sync-namesrv.default\",\"two-slaves-sync-namesrv.default.svc\",\"two-slaves-sync-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: ab8d23b767d5dfe8
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-slaves-sync

@@ -978,6 +978,7 @@ data:
     brokerIP1=10.96.132.17
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -995,7 +996,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6babc165d9d58202
+    gantry.rs/intent-hash: 16a4aa6950312bd7
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1374,6 +1375,7 @@ data:
     brokerIP1=10.96.135.228
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1391,7 +1393,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a02ce979267e251d
+    gantry.rs/intent-hash: f6dbcebb3557cc28
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1651,8 +1653,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 21a779dd6ea0c901
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 003f67c9f78cf7df
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-async
+  name: two-async-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 5134334851b8e20c
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-async
+  name: two-async-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.two-async-broker-hl.default.svc.cluster.local\",\"*.two-async-controller-hl.default.svc.cluster.local\",\"*.two-async-namesrv-hl.default.svc.cluster.local\",\"10.96.132.17\",\"10.96.135.228\",\"10.96.22.123\",\"10.96.22.124\",\"10.96.58.240\",\"127.0.0.1\",\"localhost\",\"two-async-namesrv\",\"two-async-namesrv-0\",\"two-async-namesrv-0.default\",\"two-async-namesrv-0.default.svc\",\"two-async-namesrv-0.default.svc.cluster.local\",\"two-async-namesrv-1\",\"two-async-namesrv-1.default\",\"two-async-namesrv-1.default.svc\",\"two-async-namesrv-1.default.svc.cluster.local\",\"two-async-namesrv.default\",\"two-async-namesrv.default.svc\",\"two-async-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 55cc1c541f9dbdcb
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-async

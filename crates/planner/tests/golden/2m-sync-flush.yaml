@@ -978,6 +978,7 @@ data:
     brokerIP1=10.96.209.80
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=70
     diskSpaceCleanForciblyRatio=80
@@ -995,7 +996,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 10105beaf33058ef
+    gantry.rs/intent-hash: 2837be50890031ea
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1374,6 +1375,7 @@ data:
     brokerIP1=10.96.213.41
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=70
     diskSpaceCleanForciblyRatio=80
@@ -1391,7 +1393,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 64463b56bf09cb40
+    gantry.rs/intent-hash: aeee66084ada1125
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1651,8 +1653,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 513f0e7d3ae2c7db
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 25bfe705cd1ce831
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-sync
+  name: two-sync-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 5d682cecd0f561bb
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-sync
+  name: two-sync-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.two-sync-broker-hl.default.svc.cluster.local\",\"*.two-sync-controller-hl.default.svc.cluster.local\",\"*.two-sync-namesrv-hl.default.svc.cluster.local\",\"10.96.184.83\",\"10.96.209.80\",\"10.96.213.41\",\"10.96.24.246\",\"10.96.24.247\",\"127.0.0.1\",\"localhost\",\"two-sync-namesrv\",\"two-sync-namesrv-0\",\"two-sync-namesrv-0.default\",\"two-sync-namesrv-0.default.svc\",\"two-sync-namesrv-0.default.svc.cluster.local\",\"two-sync-namesrv-1\",\"two-sync-namesrv-1.default\",\"two-sync-namesrv-1.default.svc\",\"two-sync-namesrv-1.default.svc.cluster.local\",\"two-sync-namesrv.default\",\"two-sync-namesrv.default.svc\",\"two-sync-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 3c15bd48a38340e0
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: two-sync

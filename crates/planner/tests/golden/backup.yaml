@@ -1472,13 +1472,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.119
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1501,13 +1502,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.120
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1530,13 +1532,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.169.121
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878;orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1547,7 +1550,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a6df80aadb8c9c9b
+    gantry.rs/intent-hash: 188b45318550c891
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1851,7 +1854,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6478069c732fcb77
+    gantry.rs/intent-hash: aef3bf179b46cd52
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -1907,7 +1910,7 @@ spec:
           the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -2151,6 +2154,55 @@ spec:
       expr: >-
         gantry_broker_attention{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
+      labels:
+        namespace: default
+        rocketmq_cluster: orders
+        severity: warning
+    - alert: GantryCertificateExpiring
+      annotations:
+        description: >-
+          With issuer `Secret`, put a new certificate into your Secret. With
+          `CertManager`, see `kubectl describe certificate orders-tls`. With any issuer, the operator
+          must be running and the cluster not paused.
+        runbook: docs/troubleshooting.md#expiring
+        runbook_url: docs/troubleshooting.md#expiring
+        summary: >-
+          the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{
+          $value | humanizeDuration }}
+      expr: >-
+        (gantry_certificate_not_after_seconds{namespace="default",pod=~"orders-(broker|controller|namesrv|proxy)-.+"} > 0) - time() < 1296000
+      for: 1m
+      labels:
+        namespace: default
+        rocketmq_cluster: orders
+        severity: critical
+    - alert: GantryWrongSignatures
+      annotations:
+        description: >-
+          Find the user and the address in the `audit` lines of the brokers' logs. Either
+          an application has an old password, or an attacker is guessing passwords.
+        runbook: docs/troubleshooting.md#wrongsignatures
+        runbook_url: docs/troubleshooting.md#wrongsignatures
+        summary: requests keep arriving with a wrong password
+      expr: >-
+        sum(increase(gantry_refused_requests_total{namespace="default",pod=~"orders-(broker|controller|namesrv|proxy)-.+",reason="signature"}[5m])) > 0
+      for: 10m
+      labels:
+        namespace: default
+        rocketmq_cluster: orders
+        severity: warning
+    - alert: GantryQuotaExceeded
+      annotations:
+        description: >-
+          See its quotas with `gantry access quota USER`. Reduce the application's load,
+          or raise the quota in the `RocketMQUser` or in `acl.quotas`.
+        runbook: docs/troubleshooting.md#quotaexceeded
+        runbook_url: docs/troubleshooting.md#quotaexceeded
+        summary: user {{ $labels.user }} keeps being rejected by its quota {{ $labels.quota }}
+      expr: >-
+        sum by (user, quota)
+        (increase(gantry_quota_rejections_total{namespace="default",pod=~"orders-(broker|controller|namesrv|proxy)-.+"}[5m])) > 0
+      for: 15m
       labels:
         namespace: default
         rocketmq_cluster: orders
@@ -2462,8 +2514,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: e71484ff33aed415
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 511cc60dc2bed354
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: orders
+  name: orders-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 5ad0d84a71449e85
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: orders
+  name: orders-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.orders-broker-hl.default.svc.cluster.local\",\"*.orders-controller-hl.default.svc.cluster.local\",\"*.orders-namesrv-hl.default.svc.cluster.local\",\"10.96.108.215\",\"10.96.108.216\",\"10.96.108.217\",\"10.96.12.212\",\"10.96.169.119\",\"10.96.169.120\",\"10.96.169.121\",\"127.0.0.1\",\"localhost\",\"orders-namesrv\",\"orders-namesrv-0\",\"orders-namesrv-0.default\",\"orders-namesrv-0.default.svc\",\"orders-namesrv-0.default.svc.cluster.local\",\"orders-namesrv-1\",\"orders-namesrv-1.default\",\"orders-namesrv-1.default.svc\",\"orders-namesrv-1.default.svc.cluster.local\",\"orders-namesrv-2\",\"orders-namesrv-2.default\",\"orders-namesrv-2.default.svc\",\"orders-namesrv-2.default.svc.cluster.local\",\"orders-namesrv.default\",\"orders-namesrv.default.svc\",\"orders-namesrv.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 2a1e2e1c0123e948
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders

@@ -943,12 +943,13 @@ data:
     brokerIP1=10.96.74.69
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -960,7 +961,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3ee7aa00f8147173
+    gantry.rs/intent-hash: 4e63153f2d1c3089
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1220,7 +1221,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: fbd458668530fb37
+    gantry.rs/intent-hash: 2cfc670a0c4d8f54
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge
@@ -1276,7 +1277,7 @@ spec:
           the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -1587,8 +1588,32 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{\"external\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"edge-tls\",\"names\":[],\"trusted\":\"edge-tls\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"\"},\"superUser\":\"\",\"switching\":false}"
-    gantry.rs/intent-hash: 6815c6b4cb981b1e
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 0e28542e241ce3cd
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: edge
+  name: edge-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"external\":\"Required\",\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"edge-tls\",\"names\":[],\"trusted\":\"edge-tls\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"\"},\"superUser\":\"\",\"switching\":false}"
+    gantry.rs/intent-hash: 69c804e00ab109a8
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: edge

@@ -1638,13 +1638,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.65.250
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1657,13 +1658,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.66.1
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1676,13 +1678,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.66.2
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1693,7 +1696,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 49e2059d5e291558
+    gantry.rs/intent-hash: e0584cc04aedc479
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2073,13 +2076,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.69.211
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -2092,13 +2096,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.69.212
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -2111,13 +2116,14 @@ data:
     autoCreateTopicEnable=false
     brokerIP1=10.96.69.213
     brokerPermission=6
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     controllerAddr=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878;failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -2128,7 +2134,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: afab39f66cb4b177
+    gantry.rs/intent-hash: ef680776da894fba
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2389,8 +2395,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 2641862149878a6f
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 2835f3befe919261
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: failover
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: failover
+  name: failover-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: failover
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 7338fa223f4b48af
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: failover
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: failover
+  name: failover-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: failover
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.failover-broker-hl.default.svc.cluster.local\",\"*.failover-controller-hl.default.svc.cluster.local\",\"*.failover-namesrv-hl.default.svc.cluster.local\",\"10.96.113.66\",\"10.96.113.67\",\"10.96.51.203\",\"10.96.65.250\",\"10.96.66.1\",\"10.96.66.2\",\"10.96.69.211\",\"10.96.69.212\",\"10.96.69.213\",\"127.0.0.1\",\"failover-namesrv\",\"failover-namesrv-0\",\"failover-namesrv-0.default\",\"failover-namesrv-0.default.svc\",\"failover-namesrv-0.default.svc.cluster.local\",\"failover-namesrv-1\",\"failover-namesrv-1.default\",\"failover-namesrv-1.default.svc\",\"failover-namesrv-1.default.svc.cluster.local\",\"failover-namesrv.default\",\"failover-namesrv.default.svc\",\"failover-namesrv.default.svc.cluster.local\",\"localhost\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: daf10dff32390116
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: failover

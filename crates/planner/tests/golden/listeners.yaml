@@ -349,7 +349,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 91ca3d27d03d2c1e
+    gantry.rs/intent-hash: 2006ae541424d1e5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -374,7 +374,7 @@ spec:
   - name: remoting
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: in-and-out
@@ -424,7 +424,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: e09b55830b66c646
+    gantry.rs/intent-hash: 88369ab14874b6bd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -449,7 +449,7 @@ spec:
   - name: remoting
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: in-and-out
@@ -499,7 +499,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: c28f53b1b76f8783
+    gantry.rs/intent-hash: 7affcd26be87cda4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -524,7 +524,7 @@ spec:
   - name: remoting
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: in-and-out
@@ -574,7 +574,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 192b54f0936c6cfb
+    gantry.rs/intent-hash: d342ac891427635c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -599,7 +599,7 @@ spec:
   - name: remoting
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: in-and-out
@@ -1363,12 +1363,13 @@ data:
     brokerIP1=10.96.68.110
     brokerPermission=6
     brokerRole=SYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1383,12 +1384,13 @@ data:
     brokerIP1=10.96.68.111
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1400,7 +1402,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f74fcdedb793ee28
+    gantry.rs/intent-hash: 3c3dcfc86c5fd9d5
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1779,12 +1781,13 @@ data:
     brokerIP1=10.96.72.71
     brokerPermission=6
     brokerRole=SYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1799,12 +1802,13 @@ data:
     brokerIP1=10.96.72.72
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -1816,7 +1820,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e3fb9d9cab392e54
+    gantry.rs/intent-hash: 3840e3179b72e8be
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2076,8 +2080,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 540582438224bbec
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 3ff78a77cbee1a96
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: in-and-out
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: in-and-out
+  name: in-and-out-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: in-and-out
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: ab6c4dfadaa0450f
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: in-and-out
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: in-and-out
+  name: in-and-out-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: in-and-out
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"external\":\"Required\",\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.in-and-out-broker-hl.default.svc.cluster.local\",\"*.in-and-out-controller-hl.default.svc.cluster.local\",\"*.in-and-out-namesrv-hl.default.svc.cluster.local\",\"10.96.198.126\",\"10.96.198.127\",\"10.96.50.163\",\"10.96.68.110\",\"10.96.68.111\",\"10.96.72.71\",\"10.96.72.72\",\"127.0.0.1\",\"198.51.100.7\",\"in-and-out-namesrv\",\"in-and-out-namesrv-0\",\"in-and-out-namesrv-0.default\",\"in-and-out-namesrv-0.default.svc\",\"in-and-out-namesrv-0.default.svc.cluster.local\",\"in-and-out-namesrv-1\",\"in-and-out-namesrv-1.default\",\"in-and-out-namesrv-1.default.svc\",\"in-and-out-namesrv-1.default.svc.cluster.local\",\"in-and-out-namesrv.default\",\"in-and-out-namesrv.default.svc\",\"in-and-out-namesrv.default.svc.cluster.local\",\"localhost\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: c4a4871bcb170d40
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: in-and-out

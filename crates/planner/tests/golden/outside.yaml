@@ -350,7 +350,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: a35e996b87e14d8d
+    gantry.rs/intent-hash: 6dacbb42df861d0c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -376,7 +376,7 @@ spec:
     nodePort: 30100
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -388,7 +388,7 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-0.mq.example.com
-    gantry.rs/intent-hash: 6a4f98ff23fe692b
+    gantry.rs/intent-hash: 07416384038b5c8e
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -416,11 +416,11 @@ spec:
   - name: remoting
     port: 21911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   - name: fast
     port: 21909
     protocol: TCP
-    targetPort: 10909
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -431,7 +431,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: efda4200ab439323
+    gantry.rs/intent-hash: bf1e5ac683722fae
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -455,11 +455,11 @@ spec:
   - name: remoting
     port: 22911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   - name: fast
     port: 22909
     protocol: TCP
-    targetPort: 10909
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -509,7 +509,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: f14417c73d85563c
+    gantry.rs/intent-hash: 56a160a13f942bd9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -535,7 +535,7 @@ spec:
     nodePort: 30101
     port: 20911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -547,7 +547,7 @@ kind: Service
 metadata:
   annotations:
     external-dns/hostname: outside-broker-0-1.mq.example.com
-    gantry.rs/intent-hash: 6126bdbf87350686
+    gantry.rs/intent-hash: 21eca6d855312113
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -575,11 +575,11 @@ spec:
   - name: remoting
     port: 21911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   - name: fast
     port: 21909
     protocol: TCP
-    targetPort: 10909
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -590,7 +590,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    gantry.rs/intent-hash: 73d71e93b05c5c75
+    gantry.rs/intent-hash: d19ef259cc00a590
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -614,11 +614,11 @@ spec:
   - name: remoting
     port: 22911
     protocol: TCP
-    targetPort: 10911
+    targetPort: 10910
   - name: fast
     port: 22909
     protocol: TCP
-    targetPort: 10909
+    targetPort: 10910
   publishNotReadyAddresses: true
   selector:
     gantry.rs/cluster: outside
@@ -1376,6 +1376,7 @@ data:
     brokerIP1=10.96.73.229
     brokerPermission=6
     brokerRole=SYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1397,6 +1398,7 @@ data:
     brokerIP1=10.96.73.230
     brokerPermission=6
     brokerRole=SLAVE
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
@@ -1415,7 +1417,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 64cac08d4a1ea571
+    gantry.rs/intent-hash: a1e07a546344504b
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1719,7 +1721,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 53d8af74b5b4e506
+    gantry.rs/intent-hash: 5268f433651964a2
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside
@@ -1775,7 +1777,7 @@ spec:
           the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="messaging",pod=~"outside-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -2020,6 +2022,55 @@ spec:
         namespace: messaging
         rocketmq_cluster: outside
         severity: warning
+    - alert: GantryCertificateExpiring
+      annotations:
+        description: >-
+          With issuer `Secret`, put a new certificate into your Secret. With
+          `CertManager`, see `kubectl describe certificate outside-tls`. With any issuer, the operator
+          must be running and the cluster not paused.
+        runbook: docs/troubleshooting.md#expiring
+        runbook_url: docs/troubleshooting.md#expiring
+        summary: >-
+          the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{
+          $value | humanizeDuration }}
+      expr: >-
+        (gantry_certificate_not_after_seconds{namespace="messaging",pod=~"outside-(broker|controller|namesrv|proxy)-.+"} > 0) - time() < 1296000
+      for: 1m
+      labels:
+        namespace: messaging
+        rocketmq_cluster: outside
+        severity: critical
+    - alert: GantryWrongSignatures
+      annotations:
+        description: >-
+          Find the user and the address in the `audit` lines of the brokers' logs. Either
+          an application has an old password, or an attacker is guessing passwords.
+        runbook: docs/troubleshooting.md#wrongsignatures
+        runbook_url: docs/troubleshooting.md#wrongsignatures
+        summary: requests keep arriving with a wrong password
+      expr: >-
+        sum(increase(gantry_refused_requests_total{namespace="messaging",pod=~"outside-(broker|controller|namesrv|proxy)-.+",reason="signature"}[5m])) > 0
+      for: 10m
+      labels:
+        namespace: messaging
+        rocketmq_cluster: outside
+        severity: warning
+    - alert: GantryQuotaExceeded
+      annotations:
+        description: >-
+          See its quotas with `gantry access quota USER`. Reduce the application's load,
+          or raise the quota in the `RocketMQUser` or in `acl.quotas`.
+        runbook: docs/troubleshooting.md#quotaexceeded
+        runbook_url: docs/troubleshooting.md#quotaexceeded
+        summary: user {{ $labels.user }} keeps being rejected by its quota {{ $labels.quota }}
+      expr: >-
+        sum by (user, quota)
+        (increase(gantry_quota_rejections_total{namespace="messaging",pod=~"outside-(broker|controller|namesrv|proxy)-.+"}[5m])) > 0
+      for: 15m
+      labels:
+        namespace: messaging
+        rocketmq_cluster: outside
+        severity: warning
     - alert: GantryNoNameServer
       annotations:
         description: "`gantry explain outside` says why their pods do not run."
@@ -2038,8 +2089,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 786d395281ac4825
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 20af2fa2762bcacf
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: outside
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: 1.0.0_build.7
+    gantry.rs/cluster: outside
+  name: outside-ca
+  namespace: messaging
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: outside
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: 7550da0556816185
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: outside
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: 1.0.0_build.7
+    gantry.rs/cluster: outside
+  name: outside-members-ca
+  namespace: messaging
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: outside
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"balancer\":\"Required\",\"internal\":\"Permissive\",\"named\":\"Required\",\"node\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.outside-broker-hl.messaging.svc.example.local\",\"*.outside-controller-hl.messaging.svc.example.local\",\"*.outside-namesrv-hl.messaging.svc.example.local\",\"10.96.130.113\",\"10.96.36.25\",\"10.96.73.229\",\"10.96.73.230\",\"10.96.93.172\",\"127.0.0.1\",\"192.168.0.7\",\"203.0.113.124\",\"203.0.113.179\",\"203.0.113.8\",\"localhost\",\"outside-broker-0-0.a.example.com\",\"outside-broker-0-1.a.example.com\",\"outside-broker-0-master\",\"outside-broker-0-master.messaging\",\"outside-broker-0-master.messaging.svc\",\"outside-broker-0-master.messaging.svc.example.local\",\"outside-namesrv\",\"outside-namesrv-0\",\"outside-namesrv-0.a.example.com\",\"outside-namesrv-0.messaging\",\"outside-namesrv-0.messaging.svc\",\"outside-namesrv-0.messaging.svc.example.local\",\"outside-namesrv.messaging\",\"outside-namesrv.messaging.svc\",\"outside-namesrv.messaging.svc.example.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: e93586377f5dfd39
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: outside

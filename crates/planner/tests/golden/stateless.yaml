@@ -972,12 +972,13 @@ data:
     brokerIP1=10.96.128.66
     brokerPermission=6
     brokerRole=ASYNC_MASTER
+    cleanFileForciblyEnable=false
     configRevision=1893456000
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -989,7 +990,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3310a48f2e7ee03e
+    gantry.rs/intent-hash: 725f5dede94baf43
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1843,30 +1844,6 @@ spec:
           secretName: mq-access
 ---
 apiVersion: v1
-kind: Secret
-metadata:
-  annotations:
-    gantry.rs/intent-hash: 06eb3ca8bb6d0bf3
-  labels:
-    app.kubernetes.io/component: console
-    app.kubernetes.io/instance: mq
-    app.kubernetes.io/managed-by: gantry-operator
-    app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "1.0.0"
-    gantry.rs/cluster: mq
-    gantry.rs/component: console
-  name: mq-console
-  namespace: default
-  ownerReferences:
-  - apiVersion: gantry.rs/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: RocketMQCluster
-    name: mq
-    uid: 11111111-2222-3333-4444-555555555555
-type: Opaque
----
-apiVersion: v1
 kind: Service
 metadata:
   annotations:
@@ -1904,7 +1881,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7df4991df8154285
+    gantry.rs/intent-hash: cd91f5bfdfce3bbf
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
@@ -1937,7 +1914,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 1a98c736189582d6
+        gantry.rs/template-hash: bdb60d22d0c06ded
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
@@ -1966,14 +1943,13 @@ spec:
         - --listen=0.0.0.0:9875
         - --owners-file=/etc/gantry/documents/owners.json
         - --member-tls=/etc/gantry/access/tls-proxy.properties
-        - --sample
         - --host=mq-console.default
         - --host=mq-console.default.svc
         - --host=mq-console.default.svc.cluster.local
         - --host=mq-console
         - --host=mq.example.com
         - --kubernetes=default/mq
-        - --password-file=/etc/gantry/login/password
+        - --login=users
         env:
         - name: POD_NAME
           valueFrom:
@@ -2046,8 +2022,6 @@ spec:
           name: documents
         - mountPath: /etc/gantry/access
           name: gantry-access
-        - mountPath: /etc/gantry/login
-          name: login
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -2085,12 +2059,6 @@ spec:
             path: member-ca.crt
           optional: true
           secretName: mq-access
-      - name: login
-        secret:
-          items:
-          - key: password
-            path: password
-          secretName: mq-console
 ---
 apiVersion: v1
 kind: Service
@@ -2130,7 +2098,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3afe09eb7c19e15d
+    gantry.rs/intent-hash: 2e63256cb457abeb
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2186,7 +2154,7 @@ spec:
           the retention (`brokers.storage.fileReservedTime`). Producers need no restart.
         runbook: docs/troubleshooting.md#storagepressure
         runbook_url: docs/troubleshooting.md#storagepressure
-        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages are deleted before they expire"
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: it will soon reject sends"
       expr: >-
         max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[15m]) >= 85
       for: 0s
@@ -2430,6 +2398,55 @@ spec:
         namespace: default
         rocketmq_cluster: mq
         severity: warning
+    - alert: GantryCertificateExpiring
+      annotations:
+        description: >-
+          With issuer `Secret`, put a new certificate into your Secret. With
+          `CertManager`, see `kubectl describe certificate mq-tls`. With any issuer, the operator must
+          be running and the cluster not paused.
+        runbook: docs/troubleshooting.md#expiring
+        runbook_url: docs/troubleshooting.md#expiring
+        summary: >-
+          the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{
+          $value | humanizeDuration }}
+      expr: >-
+        (gantry_certificate_not_after_seconds{namespace="default",pod=~"mq-(broker|controller|namesrv|proxy|gateway)-.+"} > 0) - time() < 1296000
+      for: 1m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: critical
+    - alert: GantryWrongSignatures
+      annotations:
+        description: >-
+          Find the user and the address in the `audit` lines of the brokers' logs. Either
+          an application has an old password, or an attacker is guessing passwords.
+        runbook: docs/troubleshooting.md#wrongsignatures
+        runbook_url: docs/troubleshooting.md#wrongsignatures
+        summary: requests keep arriving with a wrong password
+      expr: >-
+        sum(increase(gantry_refused_requests_total{namespace="default",pod=~"mq-(broker|controller|namesrv|proxy|gateway)-.+",reason="signature"}[5m])) > 0
+      for: 10m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
+    - alert: GantryQuotaExceeded
+      annotations:
+        description: >-
+          See its quotas with `gantry access quota USER`. Reduce the application's load,
+          or raise the quota in the `RocketMQUser` or in `acl.quotas`.
+        runbook: docs/troubleshooting.md#quotaexceeded
+        runbook_url: docs/troubleshooting.md#quotaexceeded
+        summary: user {{ $labels.user }} keeps being rejected by its quota {{ $labels.quota }}
+      expr: >-
+        sum by (user, quota)
+        (increase(gantry_quota_rejections_total{namespace="default",pod=~"mq-(broker|controller|namesrv|proxy|gateway)-.+"}[5m])) > 0
+      for: 15m
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
     - alert: GantryNoNameServer
       annotations:
         description: "`gantry explain mq` says why their pods do not run."
@@ -2589,8 +2606,56 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: a5cc4753275e9d88
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: a2b55174eeab7bb6
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: mq
+  name: mq-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "2048976000"
+    gantry.rs/intent-hash: b1b6f83da74ddf9b
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: mq
+  name: mq-members-ca
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.mq-broker-hl.default.svc.cluster.local\",\"*.mq-controller-hl.default.svc.cluster.local\",\"*.mq-namesrv-hl.default.svc.cluster.local\",\"10.96.128.66\",\"10.96.15.229\",\"10.96.177.52\",\"10.96.184.179\",\"10.96.195.223\",\"127.0.0.1\",\"203.0.113.223\",\"localhost\",\"mq-gateway\",\"mq-gateway.default\",\"mq-gateway.default.svc\",\"mq-gateway.default.svc.cluster.local\",\"mq-namesrv\",\"mq-namesrv-0\",\"mq-namesrv-0.default\",\"mq-namesrv-0.default.svc\",\"mq-namesrv-0.default.svc.cluster.local\",\"mq-namesrv.default\",\"mq-namesrv.default.svc\",\"mq-namesrv.default.svc.cluster.local\",\"mq-proxy\",\"mq-proxy.default\",\"mq-proxy.default.svc\",\"mq-proxy.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 1ac62fda3c688dee
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq

@@ -39,7 +39,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    - jsonPath: .spec.brokers.replication.mode
+    - jsonPath: .status.effective.replicationMode
       name: MODE
       priority: 1
       type: string
@@ -71,8 +71,7 @@ spec:
                     - Allow
                     type: string
                   enabled:
-                    default: false
-                    description: "Whether clients must authenticate. Default: false. Live."
+                    description: "Whether clients must authenticate. Default: true. Live."
                     type: boolean
                   enforcement:
                     default: Enforce
@@ -420,8 +419,7 @@ spec:
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
                       mode:
-                        default: Async
-                        description: "Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default: `Async`. Live."
+                        description: "Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default: `Sync`; `Async` with `EmptyDir`. Live."
                         enum:
                         - Async
                         - Sync
@@ -466,8 +464,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   replicasPerGroup:
-                    default: 2
-                    description: "Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 2. Staged."
+                    description: "Replicas per broker group, 1 to 5: one master, the rest slaves. Default: 3. Staged."
                     format: int32
                     maximum: 5
                     minimum: 1
@@ -493,8 +490,7 @@ spec:
                         minimum: 1
                         type: integer
                       mode:
-                        default: Async
-                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync replicas have stored the message. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted."
+                        description: "How the master is chosen and when a message is acknowledged. `Async`: the first replica is the master and acknowledges once it has stored the message. `Sync`: the first replica is the master and acknowledges once `requiredAcks` replicas have stored it. `Controller`: controllers elect the master and replace it when it fails, and it acknowledges once all in-sync replicas have stored the message. Default: `Controller`; `Async` with one replica or `EmptyDir`. Live between `Async` and `Sync`; the change to `Controller` restarts each broker group as a whole and cannot be reverted."
                         enum:
                         - Async
                         - Sync
@@ -863,7 +859,7 @@ spec:
                         minLength: 1
                         type: string
                       whenFull:
-                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` deletes only consumed ones, and rejects sends if that is not enough. Default: `DeleteOldest`. Live."
+                        description: "What a broker gives up at `diskFullPercent`: `DeleteOldest` deletes messages before they expire, read or not; `RejectSends` deletes only consumed ones, and rejects sends if that is not enough. Default: `RejectSends`. Live."
                         enum:
                         - DeleteOldest
                         - RejectSends
@@ -915,13 +911,13 @@ spec:
                   rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
                 - fieldPath: .replication.mode
                   message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
-                  rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
+                  rule: "!has(self.replication.mode) || self.replication.mode != 'Sync' || !has(self.replicasPerGroup) || self.replicasPerGroup >= 2"
                 - fieldPath: .replication.requiredAcks
                   message: only with replication.mode Sync, and at most replicasPerGroup
-                  rule: "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.requiredAcks) || (has(self.replication.mode) && self.replication.mode == 'Sync' && (!has(self.replicasPerGroup) || self.replication.requiredAcks <= self.replicasPerGroup))"
                 - fieldPath: .replication.minInSyncReplicas
                   message: only with replication.mode Controller, and at most replicasPerGroup
-                  rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.minInSyncReplicas) || ((!has(self.replication.mode) || self.replication.mode == 'Controller') && (!has(self.replicasPerGroup) || self.replication.minInSyncReplicas <= self.replicasPerGroup))"
                 - fieldPath: .groupNameTemplate
                   message: "cannot change: clients and stored data know groups by it"
                   rule: >-
@@ -934,7 +930,9 @@ spec:
                     self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
-                  rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
+                  rule: >-
+                    self.storage.type != 'EmptyDir' || !has(self.flush.mode) || self.flush.mode ==
+                    'Async'
                 - fieldPath: .config
                   message: >-
                     keys that define a member's identity cannot be set; remove them. Instead of
@@ -1881,8 +1879,7 @@ spec:
                   nodePort:
                     addressType: ExternalIP
                   port: 10911
-                  tls:
-                    mode: Disabled
+                  tls: {}
                   type: PodService
                 description: "The listeners through which clients reach brokers, at most 8; one must be named `internal`. Default: one of type `PodService` at 10911. Restart."
                 items:
@@ -1980,8 +1977,7 @@ spec:
                       description: TLS settings of the listener.
                       properties:
                         mode:
-                          default: Disabled
-                          description: "Whether clients may or must use TLS. Default: `Disabled`. Live."
+                          description: "Whether clients may or must use TLS. Default: `Permissive` with the types `PodService`, `PodIP` and `NodeLocal`, otherwise `Required`. Live."
                           enum:
                           - Disabled
                           - Permissive
@@ -3059,7 +3055,7 @@ spec:
                 description: "Stops all pods. Their volumes are kept. Default: false. Staged."
                 type: boolean
               tls:
-                description: TLS settings; if absent, connections are not encrypted.
+                description: TLS settings.
                 properties:
                   alternativeNames:
                     description: >-
@@ -3146,8 +3142,7 @@ spec:
                     - Required
                     type: string
                   internal:
-                    default: Disabled
-                    description: "Whether connections between servers use TLS. Default: `Disabled`. Staged."
+                    description: "Whether connections between servers use TLS. Default: `Required`. Staged."
                     enum:
                     - Disabled
                     - Required
@@ -3229,20 +3224,10 @@ spec:
                 self.clusterName == oldSelf.clusterName)
             - fieldPath: .controllers
               message: only with brokers.replication.mode Controller; remove it
-              rule: self.brokers.replication.mode == 'Controller' || !has(self.controllers)
+              rule: "!has(self.controllers) || !has(self.brokers.replication.mode) || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .brokers.replication.mode
               message: "cannot change from Controller to another mode: nothing would elect masters any more"
-              rule: >-
-                oldSelf.brokers.replication.mode != 'Controller' ||
-                self.brokers.replication.mode == 'Controller'
-            - fieldPath: .acl.superUserSecretRef
-              message: "required with acl.enabled: the cluster cannot be administered without a super user"
-              rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
-            - fieldPath: .listeners
-              message: >-
-                a listener with tls.mode Permissive or Required needs spec.tls, which
-                configures the certificate issuer
-              rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
+              rule: "!has(oldSelf.brokers.replication.mode) || !has(self.brokers.replication.mode) || oldSelf.brokers.replication.mode != 'Controller' || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .listeners
               message: >-
                 one listener must be named internal and have type PodIP, PodService, NodeLocal
@@ -3704,7 +3689,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -3778,6 +3763,62 @@ spec:
                     description: The number of controllers.
                     format: int32
                     type: integer
+                type: object
+              effective:
+                description: The accepted values of the fields whose defaults follow the cluster's version.
+                properties:
+                  aclEnabled:
+                    description: The value of `acl.enabled`.
+                    type: boolean
+                  flushMode:
+                    description: The value of `brokers.flush.mode`.
+                    enum:
+                    - Async
+                    - Sync
+                    type: string
+                  internalTls:
+                    description: The value of `tls.internal`.
+                    enum:
+                    - Disabled
+                    - Required
+                    type: string
+                  listenerTls:
+                    additionalProperties:
+                      description: Whether clients may or must use TLS.
+                      enum:
+                      - Disabled
+                      - Permissive
+                      - Required
+                      nullable: true
+                      type: string
+                    description: The value of `tls.mode` of each listener.
+                    maxProperties: 64
+                    type: object
+                  replicasPerGroup:
+                    description: The value of `brokers.replicasPerGroup`.
+                    format: int32
+                    type: integer
+                  replicationMode:
+                    description: The value of `brokers.replication.mode`.
+                    enum:
+                    - Async
+                    - Sync
+                    - Controller
+                    type: string
+                  whenFull:
+                    description: The value of `brokers.storage.whenFull`.
+                    enum:
+                    - DeleteOldest
+                    - RejectSends
+                    type: string
+                required:
+                - aclEnabled
+                - flushMode
+                - internalTls
+                - listenerTls
+                - replicasPerGroup
+                - replicationMode
+                - whenFull
                 type: object
               endpoints:
                 default:
@@ -4261,7 +4302,7 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
-    - jsonPath: .spec.brokers.replication.mode
+    - jsonPath: .status.effective.replicationMode
       name: MODE
       priority: 1
       type: string
@@ -4289,7 +4330,6 @@ spec:
                     - Allow
                     type: string
                   enabled:
-                    default: false
                     type: boolean
                   enforcement:
                     default: Enforce
@@ -4581,7 +4621,6 @@ spec:
                         pattern: ^([0-9]+(ms|s|m|h|d))+$
                         type: string
                       mode:
-                        default: Async
                         enum:
                         - Async
                         - Sync
@@ -4619,7 +4658,6 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   replicasPerGroup:
-                    default: 2
                     format: int32
                     maximum: 5
                     minimum: 1
@@ -4641,7 +4679,6 @@ spec:
                         minimum: 1
                         type: integer
                       mode:
-                        default: Async
                         enum:
                         - Async
                         - Sync
@@ -5010,13 +5047,13 @@ spec:
                   rule: "!has(self.groupIndexes) || self.groupIndexes.size() == 0 || !has(self.remove) || self.remove.size() == 0"
                 - fieldPath: .replication.mode
                   message: "Sync needs a slave that stores messages too: set replicasPerGroup to 2 or more, or the mode to Async"
-                  rule: self.replication.mode != 'Sync' || self.replicasPerGroup >= 2
+                  rule: "!has(self.replication.mode) || self.replication.mode != 'Sync' || !has(self.replicasPerGroup) || self.replicasPerGroup >= 2"
                 - fieldPath: .replication.requiredAcks
                   message: only with replication.mode Sync, and at most replicasPerGroup
-                  rule: "!has(self.replication.requiredAcks) || (self.replication.mode == 'Sync' && self.replication.requiredAcks <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.requiredAcks) || (has(self.replication.mode) && self.replication.mode == 'Sync' && (!has(self.replicasPerGroup) || self.replication.requiredAcks <= self.replicasPerGroup))"
                 - fieldPath: .replication.minInSyncReplicas
                   message: only with replication.mode Controller, and at most replicasPerGroup
-                  rule: "!has(self.replication.minInSyncReplicas) || (self.replication.mode == 'Controller' && self.replication.minInSyncReplicas <= self.replicasPerGroup)"
+                  rule: "!has(self.replication.minInSyncReplicas) || ((!has(self.replication.mode) || self.replication.mode == 'Controller') && (!has(self.replicasPerGroup) || self.replication.minInSyncReplicas <= self.replicasPerGroup))"
                 - fieldPath: .groupNameTemplate
                   message: "cannot change: clients and stored data know groups by it"
                   rule: >-
@@ -5029,7 +5066,9 @@ spec:
                     self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: data that is lost with the pod need not be flushed"
-                  rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
+                  rule: >-
+                    self.storage.type != 'EmptyDir' || !has(self.flush.mode) || self.flush.mode ==
+                    'Async'
                 - fieldPath: .config
                   message: >-
                     keys that define a member's identity cannot be set; remove them. Instead of
@@ -5854,8 +5893,7 @@ spec:
                   nodePort:
                     addressType: ExternalIP
                   port: 10911
-                  tls:
-                    mode: Disabled
+                  tls: {}
                   type: PodService
                 items:
                   properties:
@@ -5932,7 +5970,6 @@ spec:
                       default: {}
                       properties:
                         mode:
-                          default: Disabled
                           enum:
                           - Disabled
                           - Permissive
@@ -6928,7 +6965,6 @@ spec:
                     - Required
                     type: string
                   internal:
-                    default: Disabled
                     enum:
                     - Disabled
                     - Required
@@ -6997,20 +7033,10 @@ spec:
                 self.clusterName == oldSelf.clusterName)
             - fieldPath: .controllers
               message: only with brokers.replication.mode Controller; remove it
-              rule: self.brokers.replication.mode == 'Controller' || !has(self.controllers)
+              rule: "!has(self.controllers) || !has(self.brokers.replication.mode) || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .brokers.replication.mode
               message: "cannot change from Controller to another mode: nothing would elect masters any more"
-              rule: >-
-                oldSelf.brokers.replication.mode != 'Controller' ||
-                self.brokers.replication.mode == 'Controller'
-            - fieldPath: .acl.superUserSecretRef
-              message: "required with acl.enabled: the cluster cannot be administered without a super user"
-              rule: "!self.acl.enabled || has(self.acl.superUserSecretRef)"
-            - fieldPath: .listeners
-              message: >-
-                a listener with tls.mode Permissive or Required needs spec.tls, which
-                configures the certificate issuer
-              rule: self.listeners.all(l, l.tls.mode == 'Disabled') || has(self.tls)
+              rule: "!has(oldSelf.brokers.replication.mode) || !has(self.brokers.replication.mode) || oldSelf.brokers.replication.mode != 'Controller' || self.brokers.replication.mode == 'Controller'"
             - fieldPath: .listeners
               message: >-
                 one listener must be named internal and have type PodIP, PodService, NodeLocal
@@ -7356,7 +7382,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -7413,6 +7439,53 @@ spec:
                     default: 0
                     format: int32
                     type: integer
+                type: object
+              effective:
+                properties:
+                  aclEnabled:
+                    type: boolean
+                  flushMode:
+                    enum:
+                    - Async
+                    - Sync
+                    type: string
+                  internalTls:
+                    enum:
+                    - Disabled
+                    - Required
+                    type: string
+                  listenerTls:
+                    additionalProperties:
+                      enum:
+                      - Disabled
+                      - Permissive
+                      - Required
+                      nullable: true
+                      type: string
+                    maxProperties: 64
+                    type: object
+                  replicasPerGroup:
+                    format: int32
+                    type: integer
+                  replicationMode:
+                    enum:
+                    - Async
+                    - Sync
+                    - Controller
+                    type: string
+                  whenFull:
+                    enum:
+                    - DeleteOldest
+                    - RejectSends
+                    type: string
+                required:
+                - aclEnabled
+                - flushMode
+                - internalTls
+                - listenerTls
+                - replicasPerGroup
+                - replicationMode
+                - whenFull
                 type: object
               endpoints:
                 default:
