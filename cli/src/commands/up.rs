@@ -124,7 +124,7 @@ fn weaker_values(manifest: &Validated) -> Vec<String> {
     let Ok(local) = manifest.outside_kubernetes() else { return Vec::new() };
     let spec = &local.cluster().spec;
 
-    let found = [weaknesses::of_durability(spec), weaknesses::of_security(spec)];
+    let found = [weaknesses::of_durability(spec), weaknesses::of_security(&local)];
     found.iter().filter_map(|found| weaknesses::sentence(found)).collect()
 }
 

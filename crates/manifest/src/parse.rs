@@ -170,6 +170,7 @@ fn validate_document(mut document: Value, existing: &Existing) -> Result<Validat
     match serde_json::from_value::<RocketMQCluster>(document).map(validate) {
         Ok(Ok(mut validated)) if problems.0.is_empty() => {
             validated.omitted = omitted;
+            validated.existing_version.clone_from(&existing.version);
             return Ok(validated);
         }
         Ok(validated) => problems.add_unrelated(validated.err().unwrap_or_default()),

@@ -54,6 +54,8 @@ pub struct Validated {
     pub(crate) kubernetes_problems: Vec<Problem>,
     /// The fields that have the default of the cluster's version.
     pub(crate) omitted: BTreeSet<Field>,
+    /// The version that the cluster had when the manifest was read.
+    pub(crate) existing_version: Option<String>,
 }
 
 /// A value that is written out equals the same value by default.
@@ -115,6 +117,11 @@ impl Validated {
     pub fn name(&self) -> &str {
         // Validation guarantees a name.
         self.cluster.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the version whose defaults apply: the named one, or that of the existing cluster, or that of this build.
+    pub fn version(&self) -> &str {
+        self.cluster.spec.version.as_deref().or(self.existing_version.as_deref()).unwrap_or(CURRENT)
     }
 
     /// Returns the paths of the Kubernetes-only fields that are set, so that `gantry up` can report them as ignored.
@@ -182,6 +189,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
                 kubernetes_only_paths: only_on_kubernetes(&spec),
                 kubernetes_problems,
                 omitted: BTreeSet::new(),
+                existing_version: None,
             })
         }
         _ => Err(problems.sorted()),

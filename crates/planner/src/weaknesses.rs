@@ -6,13 +6,14 @@ use manifest::cluster::{
     StorageType, TlsMode, WhenFull,
 };
 use manifest::patch::{self, Patch};
+use manifest::versions::is_before_1;
 use manifest::{CLEAN_FORCIBLY, Validated};
 use serde_json::json;
 
 /// Two replicas acknowledge a message, and can still do so after the loss of one.
 const SAFE_REPLICAS: i32 = 3;
-/// More listeners would not fit a condition's message. The others are reported once these are corrected.
-const MAX_LISTENERS: usize = 2;
+/// More listeners and ports would not fit a condition's message. The others are reported once these are corrected.
+const MAX_PORTS: usize = 2;
 
 /// A value that is weaker than the default.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +78,8 @@ fn of_replication(spec: &ClusterSpec) -> Option<Weakness> {
 }
 
 /// Returns the values that admit clients without credentials, or plain text where the defaults use TLS.
-pub fn of_security(spec: &ClusterSpec) -> Vec<Weakness> {
+pub fn of_security(cluster: &Validated) -> Vec<Weakness> {
+    let spec = &cluster.cluster().spec;
     let acl = &spec.acl;
     let tls = spec.tls.as_ref();
     let mut found = Vec::new();
@@ -111,7 +113,7 @@ pub fn of_security(spec: &ClusterSpec) -> Vec<Weakness> {
         found.push(weakness(text, [remedy]));
     }
 
-    found.extend(of_listeners(spec).take(MAX_LISTENERS));
+    found.extend(of_listeners(spec).chain(of_ports(cluster)).take(MAX_PORTS));
     found
 }
 
@@ -128,6 +130,19 @@ fn of_listeners(spec: &ClusterSpec) -> impl Iterator<Item = Weakness> {
         let text = format!("tls.mode of listener {} is {:?}: {risk}", listener.name, listener.tls.mode);
         let remedy = Patch::set(&format!("/listeners/{index}/tls/mode"), safe);
         (listener.tls.mode < safe).then(|| weakness(text, [remedy]))
+    })
+}
+
+fn of_ports(cluster: &Validated) -> impl Iterator<Item = Weakness> {
+    let spec = &cluster.cluster().spec;
+    let version = cluster.version();
+    let mut ports = spec.frontend_ports();
+    ports.retain(|port| port.is_external() && !port.requires_tls(spec, version));
+
+    ports.into_iter().map(move |port| {
+        let text = format!("{} does not require TLS: plain text leaves Kubernetes", port.field);
+        let remedy = Patch::set(&port.tls_pointer(), json!({ "mode": TlsMode::Required }));
+        weakness(text, (!is_before_1(version)).then_some(remedy))
     })
 }
 

@@ -44,6 +44,17 @@ impl FrontendPort {
         let must_encrypt = self.is_external() && !self.accepts_plain_text;
         self.named_mode.or(must_encrypt.then_some(TlsMode::Required))
     }
+
+    /// Returns whether the port rejects clients without TLS in a cluster of this version.
+    pub fn requires_tls(&self, spec: &ClusterSpec, version: &str) -> bool {
+        let internal = spec.listeners.iter().find(|listener| listener.name == "internal");
+        self.mode(spec, version).or(internal.map(|listener| listener.tls.mode)) == Some(TlsMode::Required)
+    }
+
+    /// Returns the JSON pointer of the port's TLS settings in a spec.
+    pub fn tls_pointer(&self) -> String {
+        format!("{}/tls", self.field.trim_start_matches("spec").replace('.', "/"))
+    }
 }
 
 impl ClusterSpec {

@@ -5,9 +5,9 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::ClusterSpec;
+use crate::cluster::{ClusterSpec, FrontendPort, ServiceTls, TlsMode};
 use crate::patch::{self, Patch};
-use crate::problem::Problems;
+use crate::problem::{Problem, Problems};
 use crate::safe_defaults::Field;
 use crate::validate::Validated;
 use crate::versions::is_before_1;
@@ -51,6 +51,8 @@ pub fn check_omissions(before: &Validated, after: &Validated) -> Result<(), Prob
         return Err(problems);
     }
 
+    check_ports(before, after)?;
+
     let changes = changes(before, after);
     let surprises = changes.iter().filter_map(|change| Some((change, decide(change, old, new)?)));
     let Some((change, surprise)) = surprises.min_by_key(|(_, surprise)| *surprise) else { return Ok(()) };
@@ -67,6 +69,29 @@ pub fn check_omissions(before: &Validated, after: &Validated) -> Result<(), Prob
     );
     problems.add(&patch::path(&change.pointer), text);
     Err(problems)
+}
+
+/// Checks that a proxy or gateway with clients outside Kubernetes does not begin to require TLS by omission.
+fn check_ports(before: &Validated, after: &Validated) -> Result<(), Problems> {
+    let (old, new) = (&before.cluster.spec, &after.cluster.spec);
+    let mut plain = old.frontend_ports();
+    plain.retain(|port| port.is_external() && !port.requires_tls(old, before.version()));
+
+    let is_surprise = |port: &FrontendPort| {
+        let is_required_by_default = port.named_mode.is_none() && port.mode(new, after.version()).is_some();
+        is_required_by_default && plain.iter().any(|earlier| earlier.name == port.name)
+    };
+    let Some(port) = new.frontend_ports().into_iter().find(is_surprise) else { return Ok(()) };
+
+    let command = |mode| patch::command(after, &[Patch::set(&port.tls_pointer(), ServiceTls { mode })]);
+    let text = format!(
+        "is omitted, and so would be Required, which {}; write the value in the manifest. To keep admitting them, run \
+         `{}`. To reject them, run `{}`",
+        Surprise::NeedsTls.consequence(),
+        command(TlsMode::Permissive),
+        command(TlsMode::Required),
+    );
+    Err(Problems(vec![Problem::plain(&format!("{}.tls.mode", port.field), text)]))
 }
 
 /// An omitted field whose default differs from the running value.

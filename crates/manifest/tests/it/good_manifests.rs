@@ -397,7 +397,7 @@ fn example_manifests_are_valid() {
         ("2m-async-flush.yaml", 2, FlushMode::Async),
         ("2m-sync-flush.yaml", 2, FlushMode::Sync),
         ("failover.yaml", 6, FlushMode::Sync),
-        ("listeners.yaml", 4, FlushMode::Async),
+        ("listeners.yaml", 4, FlushMode::Sync),
         ("production.yaml", 9, FlushMode::Sync),
         ("quickstart.yaml", 1, FlushMode::Async),
     ];

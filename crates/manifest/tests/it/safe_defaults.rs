@@ -132,6 +132,11 @@ fn an_omission_that_would_surprise_is_held_back() {
         let brokers = json!({ "replicasPerGroup": 1, "flush": { "mode": "Sync" } });
         json!({ "version": version, "acl": { "enabled": false }, "brokers": brokers, "listeners": listeners })
     };
+    let with_proxy = |version: &str| {
+        let mut spec = stored_by_0_3(version);
+        spec["proxy"] = json!({ "enabled": true, "service": { "type": "LoadBalancer" } });
+        spec
+    };
     let mut weak_flush = json!({ "version": "1.0.0", "brokers": { "flush": { "mode": "Async" } } });
     weak_flush["acl"]["enabled"] = json!(true);
 
@@ -148,6 +153,7 @@ fn an_omission_that_would_surprise_is_held_back() {
             exposed("1.0.0"),
             "spec.listeners[0].tls.mode: is omitted, and so would change from \"Disabled\"",
         ),
+        (with_proxy("0.3.0"), with_proxy("1.0.0"), "spec.proxy.service.tls.mode: is omitted"),
         (exposed("1.0.0"), exposed("0.3.0"), "which admits clients that are rejected now"),
         (json!({}), json!({ "version": "0.3.0" }), "from true to false, which admits clients"),
         (weak_flush, json!({}), "from \"Async\" to \"Sync\", which may be a mistake"),

@@ -30,7 +30,7 @@ impl View<'_, '_> {
 
         let always_requires_tls =
             spec.listeners.iter().all(|listener| listener.tls.mode == TlsMode::Required);
-        match self.describe(&weaknesses::of_security(spec)) {
+        match self.describe(&weaknesses::of_security(self.desired.validated)) {
             Some(text) => state("False", "PartlyOpen", text),
             None if always_requires_tls => state("True", "Protected", modes.to_string()),
             None => state("True", "Authenticated", modes.to_string()),

@@ -74,7 +74,10 @@ fn the_patches_of_the_conditions_remove_every_weaker_value() {
             },
         }),
         json!({ "brokers": { "replicasPerGroup": 1 }, "acl": { "enforcement": "Report", "defaultPolicy": "Allow" } }),
-        json!({ "brokers": { "replicasPerGroup": 2 } }),
+        json!({
+            "brokers": { "replicasPerGroup": 2 },
+            "proxy": { "enabled": true, "service": { "type": "NodePort", "tls": { "mode": "Permissive" } } },
+        }),
         json!({ "brokers": { "replication": { "minInSyncReplicas": 1 }, "storage": { "whenFull": "DeleteOldest" } } }),
     ];
 
