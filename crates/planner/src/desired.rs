@@ -207,8 +207,11 @@ impl<'a> Desired<'a> {
 pub fn existing(observed: &Observed) -> Existing {
     let names = Names::without_domain(&observed.cluster.name, &observed.cluster.namespace);
     let controllers = observed.objects.get(&ObjectRef::new(Kind::StatefulSet, names.controllers()));
-    let has_controllers =
-        controllers.is_some_and(|set| !set.foreign) || observed.cluster.status.controllers.is_some();
+
+    // The status also lists the controllers of a paused or rejected manifest. Only those that ran have an identity.
+    let recorded = observed.cluster.status.controllers.as_ref();
+    let has_identity = recorded.is_some_and(|status| status.identity.is_some());
+    let has_controllers = has_identity || controllers.is_some_and(|set| !set.foreign);
 
     Existing { version: pinned_version(observed), has_controllers }
 }

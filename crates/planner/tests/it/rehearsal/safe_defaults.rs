@@ -103,3 +103,13 @@ fn a_cluster_of_0_3_without_a_version_in_its_manifest_keeps_its_defaults() {
     assert_eq!(later.pods, old.pods);
     assert_eq!(later.cluster.status.effective, old.cluster.status.effective);
 }
+
+#[test]
+fn an_edit_that_is_undone_during_a_pause_adds_no_controllers() {
+    let mut observed = create(&stored(json!({ "brokers": { "replicasPerGroup": 1 } })));
+    let edit = manifest::read(&stored(json!({ "paused": true }))).unwrap();
+
+    observed.cluster.status = planner::plan(&edit, &observed, now()).status;
+
+    assert!(!planner::existing(&observed).has_controllers);
+}
