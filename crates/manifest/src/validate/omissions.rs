@@ -5,7 +5,8 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::{ClusterSpec, FrontendPort, ServiceTls, TlsMode};
+use crate::cluster::{ClusterSpec, FrontendPort, ServiceTls, TlsMode, WhenFull};
+use crate::members::CLEAN_FORCIBLY;
 use crate::patch::{self, Patch};
 use crate::problem::{Problem, Problems};
 use crate::safe_defaults::Field;
@@ -18,6 +19,7 @@ enum Surprise {
     NeedsCredentials,
     NeedsTls,
     Opens,
+    DropsTls,
     Irreversible,
     /// The edit also removes or lowers `spec.version`, as a file from before an upgrade does.
     OldFile,
@@ -29,6 +31,7 @@ impl Surprise {
             Surprise::NeedsCredentials => "rejects clients without credentials",
             Surprise::NeedsTls => "rejects clients without TLS",
             Surprise::Opens => "admits clients that are rejected now",
+            Surprise::DropsTls => "rejects clients that use TLS",
             Surprise::Irreversible => "restarts each broker group as a whole, and cannot be undone",
             Surprise::OldFile => "may be a mistake, because spec.version was removed or lowered too",
         }
@@ -57,7 +60,9 @@ pub fn check_omissions(before: &Validated, after: &Validated) -> Result<(), Prob
     let surprises = changes.iter().filter_map(|change| Some((change, decide(change, old, new)?)));
     let Some((change, surprise)) = surprises.min_by_key(|(_, surprise)| *surprise) else { return Ok(()) };
 
-    let keep = Vec::from_iter(changes.iter().map(|change| Patch::set(&change.pointer, &change.was)));
+    let mut keep = Vec::from_iter(changes.iter().map(|change| Patch::set(&change.pointer, &change.was)));
+    keep.extend(lost_in_rollback(before, new));
+
     let text = format!(
         "is omitted, and so would change from {} to {}, which {}; write the value in the manifest. To keep all values \
          that the cluster has now, run `{}`. To change this one, run `{}`",
@@ -94,6 +99,23 @@ fn check_ports(before: &Validated, after: &Validated) -> Result<(), Problems> {
     Err(Problems(vec![Problem::plain(&format!("{}.tls.mode", port.field), text)]))
 }
 
+/// Returns the operations that keep the defaults which 0.3 lacks. Without `spec.tls`, no listener can keep its mode.
+fn lost_in_rollback(before: &Validated, new: &ClusterSpec) -> Vec<Patch> {
+    let old = &before.cluster.spec;
+
+    let loses_tls = before.omitted.contains(&Field::Tls) && new.tls.is_none();
+    let tls = old.tls.as_ref().filter(|_| loses_tls);
+    let tls = tls.map(|tls| Patch::set("/tls", json!({ "internal": tls.internal })));
+
+    let rejected_sends = old.brokers.storage.when_full == Some(WhenFull::RejectSends);
+    let is_unset =
+        new.brokers.storage.when_full.is_none() && !new.brokers.config.contains_key(CLEAN_FORCIBLY);
+    let when_full =
+        (rejected_sends && is_unset).then(|| Patch::set("/brokers/storage/whenFull", WhenFull::RejectSends));
+
+    tls.into_iter().chain(when_full).collect()
+}
+
 /// An omitted field whose default differs from the running value.
 struct Change<'a> {
     field: &'a Field,
@@ -127,6 +149,7 @@ fn decide(change: &Change, old: &ClusterSpec, new: &ClusterSpec) -> Option<Surpr
         Field::AccessControl => Some(Surprise::Opens),
         Field::ListenerTls(_) if change.would_be == "Required" => Some(Surprise::NeedsTls),
         Field::ListenerTls(_) if change.was == "Required" => Some(Surprise::Opens),
+        Field::ListenerTls(_) if change.would_be == "Disabled" => Some(Surprise::DropsTls),
         // Failover is what the slaves are added for.
         Field::Replication if gets_slaves && !is_old_file => None,
         Field::Replication if change.would_be == "Controller" => Some(Surprise::Irreversible),

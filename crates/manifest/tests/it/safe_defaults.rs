@@ -156,6 +156,7 @@ fn an_omission_that_would_surprise_is_held_back() {
         (with_proxy("0.3.0"), with_proxy("1.0.0"), "spec.proxy.service.tls.mode: is omitted"),
         (exposed("1.0.0"), exposed("0.3.0"), "which admits clients that are rejected now"),
         (json!({}), json!({ "version": "0.3.0" }), "from true to false, which admits clients"),
+        (one(json!({})), json!({ "version": "0.3.0" }), "which rejects clients that use TLS"),
         (weak_flush, json!({}), "from \"Async\" to \"Sync\", which may be a mistake"),
         (
             json!({}),
@@ -190,10 +191,17 @@ fn other_edits_pass() {
 
 #[test]
 fn the_first_patch_of_a_held_edit_keeps_every_value() {
-    let before = read(&stored(stored_by_0_3("1.0.0"))).unwrap();
-    let mut replaced = stored(json!({}));
+    assert_first_patch_keeps(stored_by_0_3("1.0.0"), json!({}));
+    assert_first_patch_keeps(json!({}), json!({ "version": "0.3.0" }));
+}
 
-    let message = check_omissions(&before, &read(&replaced).unwrap()).unwrap_err().to_string();
+fn assert_first_patch_keeps(before: Value, after: Value) {
+    let before = read(&stored(before)).unwrap();
+    let existing = Existing::running(&before.cluster().spec);
+    let resolved = |cluster: &Value| read_existing(cluster, &existing).unwrap();
+    let mut replaced = stored(after);
+
+    let message = check_omissions(&before, &resolved(&replaced)).unwrap_err().to_string();
     assert!(message.len() < 900, "a condition's message would be cut: {message}");
     let (command, rest) = message.split_once(" -p '").unwrap();
     assert!(command.ends_with("`kubectl patch rktmq mq -n shop --type json"), "{message}");
@@ -203,7 +211,7 @@ fn the_first_patch_of_a_held_edit_keeps_every_value() {
         let (parent, field) = operation["path"].as_str().unwrap().rsplit_once('/').unwrap();
         replaced.pointer_mut(parent).unwrap()[field] = operation["value"].clone();
     }
-    assert_eq!(values(&read(&replaced).unwrap()), values(&before));
+    assert_eq!(values(&resolved(&replaced)), values(&before));
 }
 
 #[test]
