@@ -46,8 +46,10 @@ pub async fn routes(
     administrator::log_in(&kubernetes, name, &json, &mut options).await;
 
     let mut listeners = json["spec"]["listeners"].as_array().into_iter().flatten();
-    let requires_tls =
+    let names_tls =
         listeners.any(|listener| listener["name"] == INTERNAL && listener["tls"]["mode"] == "Required");
+    // The spec lacks a mode that is the default, and the operator of 0.3 reports none.
+    let requires_tls = names_tls || json["status"]["effective"]["listenerTls"][INTERNAL] == "Required";
     if requires_tls && options.tls == Connector::default() {
         options.tls = published_authority(&kubernetes, name).await?;
     }

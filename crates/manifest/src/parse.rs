@@ -9,7 +9,7 @@ use crate::documents::{self, Documents};
 use crate::normalize;
 use crate::null_keys;
 use crate::problem::{Problem, Problems};
-use crate::safe_defaults::{self, Existing};
+use crate::safe_defaults::{self, Existing, Field};
 use crate::spaces;
 use crate::validate::schema;
 use crate::validate::{Validated, validate};
@@ -114,8 +114,15 @@ impl Validated {
         let last_applied: Value =
             last_applied.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
 
+        // kubectl replaces a list as a whole.
+        let replaces_listeners = !last_applied["spec"]["listeners"].is_null();
+        let stays = |field: &&Field| match field {
+            Field::ListenerTls(_) => !replaces_listeners,
+            _ => field.get(&last_applied["spec"]).is_none(),
+        };
+
         let mut cluster = self.as_written();
-        for field in self.omitted.iter().filter(|field| field.get(&last_applied["spec"]).is_none()) {
+        for field in self.omitted.iter().filter(stays) {
             if let Some(value) = field.get(&stored["spec"]).filter(|value| !value.is_object()) {
                 field.set(&mut cluster["spec"], value.clone());
             }

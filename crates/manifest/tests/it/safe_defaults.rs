@@ -228,3 +228,14 @@ fn applying_a_file_keeps_the_stored_values_that_no_earlier_file_named() {
         "2 Async, flush Sync, deletes false, acl false, tls Some(Required) [Disabled]"
     );
 }
+
+#[test]
+fn applying_a_file_with_listeners_drops_their_stored_modes() {
+    let spec = json!({ "version": "1.0.0", "listeners": [{ "name": "internal", "type": "PodService", "port": 10911 }] });
+    let mut live = stored(stored_by_0_3("0.3.0"));
+    live["metadata"]["annotations"] = json!({ manifest::LAST_APPLIED: json!({ "spec": spec }).to_string() });
+
+    let applied = read(&stored(spec)).unwrap().applied_to(&live, &running("0.3.0")).unwrap();
+
+    assert!(values(&applied).ends_with("[Permissive]"), "{}", values(&applied));
+}
