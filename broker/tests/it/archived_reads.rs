@@ -282,6 +282,11 @@ async fn pulls_continue_from_the_archive_into_the_disk() {
     assert_eq!(committed.code, ResponseCode::QUERY_NOT_FOUND);
     let popped = pop(&mut wire, &[("consumerGroup", "New"), ("initMode", "1"), ("pollTime", "0")]).await;
     assert_eq!((popped.code, popped.messages()), (ResponseCode::POLLING_TIMEOUT, Vec::new()));
+
+    // A consumer without a heartbeat may want the first offset, also of a queue that is only in the archive.
+    ask(&mut wire, RequestCode::UPDATE_CONSUMER_OFFSET, "Idle", &commit).await;
+    let idle = ask(&mut wire, RequestCode::QUERY_CONSUMER_OFFSET, "Idle", &[("consumerGroup", "New")]).await;
+    assert_eq!(idle.code, ResponseCode::QUERY_NOT_FOUND);
     site.running.stop().await;
 }
 

@@ -121,7 +121,9 @@ fn start_offset(
         return Err(ResponseError::pending(Medium::Disk));
     }
     let offset = start_time::offset(broker, queue, start)?;
-    if offset > min {
+    // A queue that is empty here still has a history, in the archive or on the master.
+    let starts_after_history = stored.is_none() && start == now && offset > 0;
+    if offset > min || starts_after_history {
         if stored.is_some() || position.is_some() {
             return Ok((!start.reads_older).then_some(offset));
         }
