@@ -140,7 +140,8 @@ impl Subscriptions {
     pub fn start_at(&self, group: &str, topic: &str, start: StartTime, deleted_to: BTreeMap<u32, u64>) {
         self.inner.lock().edit(&key(topic, group), |subscription| match &mut subscription.start {
             Some(stored) if stored.time_ms <= start.time_ms => {}
-            Some(stored) => *stored = start,
+            // A broker group that met the group late must not make it, and with it the topic, count as new here.
+            Some(stored) => *stored = StartTime { joined_ms: stored.joined_ms.min(start.joined_ms), ..start },
             None => {
                 subscription.start = Some(start);
                 subscription.counted_to.extend(deleted_to);
@@ -479,6 +480,19 @@ mod tests {
             serde_json::to_string(&stored).unwrap(),
             r#"{"T@G":{"start":{"timeMs":10},"deletedUnread":{"messages":7,"lastTimeMs":7},"countedTo":{"1":9}}}"#
         );
+    }
+
+    #[test]
+    fn an_earlier_start_does_not_make_the_first_contact_later() {
+        let dir = tempfile::tempdir().unwrap();
+        let table = Subscriptions::load(dir.path()).unwrap();
+        let late = StartTime { joined_ms: Some(90), ..StartTime::FIRST };
+
+        for (group, joined_ms) in [("known", Some(10)), ("unknown", None)] {
+            table.start_at(group, "T", StartTime { joined_ms, ..StartTime::at(10) }, BTreeMap::new());
+            table.start_at(group, "T", late, BTreeMap::new());
+            assert_eq!(table.start(group, "T"), Some(StartTime { joined_ms, ..StartTime::FIRST }), "{group}");
+        }
     }
 
     #[test]
