@@ -347,6 +347,15 @@ async fn find_one(routes: &Routes, transactions: &Transactions, id: &str) -> any
         None => None,
     };
 
+    // The transactions of other producer groups may have used up the scan limit.
+    let group = records.iter().find_map(|record| record.property(names::PRODUCER_GROUP));
+    if outcome == Some(Outcome::Open) && group.is_some() {
+        let of_group = find(transactions, group).await?;
+        if let Some(open) = of_group.into_iter().find(|it| it.is_open() && it.has_id(id)) {
+            return Ok(open);
+        }
+    }
+
     let details = format!("gantry message history {id} has the details");
     match (listed, outcome) {
         (Some(_), Some(Outcome::Stored)) => {
@@ -429,8 +438,11 @@ async fn decide(
     resolution: Resolution,
     format: Format,
 ) -> anyhow::Result<()> {
-    ensure_unambiguous(transactions, id).await?;
     let found = find_one(routes, transactions, id).await?;
+    // The scan of all producer groups may end before it reaches this one.
+    for group in [None, Some(found.info().producer_group)] {
+        ensure_unambiguous(transactions, group, id).await?;
+    }
     ensure_undelivered(transactions, &found).await?;
 
     let info = found.info();
@@ -465,8 +477,12 @@ async fn decide(
 
 /// Fails if several open half messages have an id. An application that sends one message object again keeps its id, so
 /// they may be different transactions.
-async fn ensure_unambiguous(transactions: &Transactions, id: &str) -> anyhow::Result<()> {
-    let open = transactions.open(None, MAX_SCANNED).await?;
+async fn ensure_unambiguous(
+    transactions: &Transactions,
+    group: Option<&str>,
+    id: &str,
+) -> anyhow::Result<()> {
+    let open = transactions.open(group, MAX_SCANNED).await?;
     let halves = open.values().flat_map(|open| match open {
         Open::Known(known) => &known.halves[..],
         Open::AtMost(_) | Open::NoMaster => &[],
