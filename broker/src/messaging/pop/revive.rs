@@ -1,6 +1,6 @@
 //! Revives messages whose invisible time has expired. A message is copied to the group's retry or dead-letter topic and
 //! only then counts as done. One from an orderly pop or a FIFO topic, or one that cannot be copied, is redelivered from
-//! its original queue.
+//! its original queue. In a FIFO topic, the retry limit still applies unless the group or a holder keeps the order.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -182,16 +182,21 @@ impl Reviver<'_> {
     /// Reads the records that fit one batch. Returns `None` if no message can be copied. They then return to their queue,
     /// where a pop reports any damage.
     fn read(&self, due: &Due, wait: bool, bytes: &mut Vec<u8>) -> Option<Read> {
+        let group = self.context.groups.get(&self.subscription.group)?;
+        let is_fifo = self.is_fifo();
         if due.queue.is_removed()
             || self.context.store.check_room(Purpose::Retry).is_err()
-            || due.messages.iter().all(|(_, inflight)| inflight.orderly)
-            || self.context.topics.get(&due.queue.topic).is_some_and(|topic| topic.is_fifo())
+            || !due.messages.iter().any(|(_, inflight)| may_leave_queue(&group, is_fifo, inflight))
         {
             return None;
         }
 
         let reader = QueueReader::new(self.context, &due.queue).waiting(wait);
         reader.read_at(&due.offsets(), Room::of(MAX_BYTES), bytes).ok()
+    }
+
+    fn is_fifo(&self) -> bool {
+        self.context.topics.get(self.subscription.origin()).is_some_and(|topic| topic.is_fifo())
     }
 
     /// Revives the messages that have not changed since they were found. Returns how many were copied or requeued.
@@ -239,12 +244,14 @@ impl Reviver<'_> {
     fn copy(&self, slot: &Slot, due: &Due, records: &[RawRecord<'_>]) -> Option<Vec<bool>> {
         let context = self.context;
         let group = context.groups.get(&self.subscription.group)?;
+        let is_fifo = self.is_fifo();
         let mut batch = Batch::new(Purpose::Retry);
         batch.set_role_generation(self.pop_state.generation);
 
         let pushed = records.iter().zip(&due.messages).map(|((record, _), (offset, inflight))| {
             let is_unchanged = slot.queue_state.is_unchanged(*offset, inflight);
-            is_unchanged.then(|| self.push(&group, record, inflight, &mut batch))?
+            let leaves = is_unchanged && may_leave_queue(&group, is_fifo, inflight);
+            leaves.then(|| self.push(&group, record, inflight, &mut batch))?
         });
         let numbers: Vec<Option<usize>> = pushed.collect();
 
@@ -263,17 +270,16 @@ impl Reviver<'_> {
         batch: &mut Batch,
     ) -> Option<usize> {
         let copy = after_attempts(record, inflight.attempts_after());
-        let (topic, properties) =
-            if copy.reconsume_times > group.retry_max_times.saturating_add(GRACE_RETRIES) {
-                let tried = retry::retry_properties(record, &group.group_name);
-                (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
-            } else {
-                (
-                    retry_topic(self.context, &self.subscription.topic, &group.group_name),
-                    retry_properties(record, inflight, &group.group_name),
-                )
-            };
-        if inflight.orderly || properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
+        let (topic, properties) = if is_exhausted(group, copy.reconsume_times) {
+            let tried = retry::retry_properties(record, &group.group_name);
+            (dlq_topic(&group.group_name), retry::dead_letter_properties(&tried))
+        } else {
+            (
+                retry_topic(self.context, &self.subscription.topic, &group.group_name),
+                retry_properties(record, inflight, &group.group_name),
+            )
+        };
+        if properties.len() > MAX_PROPERTIES || !self.ensure_topic(&topic) {
             return None;
         }
 
@@ -300,6 +306,21 @@ impl Reviver<'_> {
         name.len() <= MAX_RETRY_TOPIC
             && self.context.topics.get(name).or_else(create).is_some_and(|topic| is_usable(&topic))
     }
+}
+
+/// Returns whether a message may be copied out of its queue. One of a FIFO topic leaves only as a dead letter. A remoting
+/// POP consumer never makes one itself, so the queue would otherwise stay blocked.
+fn may_leave_queue(group: &SubscriptionGroupConfig, is_fifo: bool, inflight: &InFlight) -> bool {
+    if !is_fifo {
+        return !inflight.orderly;
+    }
+
+    let has_own_limit = group.consume_message_orderly || inflight.holder.is_some();
+    !has_own_limit && is_exhausted(group, inflight.attempts_after())
+}
+
+fn is_exhausted(group: &SubscriptionGroupConfig, retries: i32) -> bool {
+    retries > group.retry_max_times.saturating_add(GRACE_RETRIES)
 }
 
 fn retry_properties(record: &Record<'_>, inflight: &InFlight, group: &str) -> String {

@@ -198,7 +198,12 @@ impl<'a> Visitor<'a> {
 
         let limits = &context.config.pop;
         let wanted = request.max_messages - self.pass.response.messages;
-        let Offer { redeliver, max_new } = slot.queue_state.offer(&self.params, wanted);
+        // An expired message may have reached the retry limit, so frequent pops must not take it before it is revived.
+        let is_blocked = request.order == Order::Imposed
+            && !slot.queue_state.is_repeated_by(&self.params)
+            && slot.queue_state.invisible().next().is_some();
+        let Offer { redeliver, max_new } =
+            if is_blocked { Offer::default() } else { slot.queue_state.offer(&self.params, wanted) };
         let max_new = max_new.min(limits.in_flight_per_queue.saturating_sub(slot.queue_state.in_flight()));
         let max_new = self.pop_state.room(limits.in_flight, &request.group, max_new);
         Plan { redeliver, next: slot.queue_state.next(), max_new, max: reader.max }

@@ -1,5 +1,6 @@
 //! Tests that a FIFO topic keeps its order for consumers that do not ask for it.
 
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::requests::PopMessage;
 
@@ -55,6 +56,32 @@ fn a_failed_message_is_retried_before_the_next_of_its_message_group() {
     assert_eq!(Vec::from_iter(retry.iter().map(|got| (got.id, got.reconsumed))), [(0, 1)]);
     fixture.ack(&retry[0]).unwrap();
     assert_eq!(fixture.pop_ids(&request("G")), [(2, 0)]);
+}
+
+#[test]
+fn a_message_that_always_fails_becomes_a_dead_letter_unless_its_group_is_orderly() {
+    for (consume_message_orderly, last) in [(false, (1, 0)), (true, (0, 4))] {
+        let mut fixture = with_messages("aa");
+        make_fifo(&fixture);
+        let group = SubscriptionGroupConfig {
+            group_name: "G".to_owned(),
+            retry_max_times: 1,
+            consume_message_orderly,
+            ..Default::default()
+        };
+        fixture.broker.put_group(group).unwrap();
+
+        for attempts in 0..4 {
+            assert_eq!(fixture.pop_ids(&request("G")), [(0, attempts)]);
+            fixture.now += INVISIBLE_MS;
+            assert_eq!(fixture.pop_ids(&request("G")), [], "no pop takes it before it is revived");
+            fixture.advance(0);
+        }
+
+        let dead_letters = fixture.broker.store.queue("%DLQ%G", 0).map_or(0, |queue| queue.next());
+        assert_eq!(dead_letters, u64::from(!consume_message_orderly));
+        assert_eq!(fixture.pop_ids(&request("G")), [last]);
+    }
 }
 
 /// An earlier release has left the same state as a change of the topic's type does.
