@@ -10,7 +10,8 @@
 
 use access::JMS_REPLY_TOPIC;
 use protocol::bodies::heartbeat::{ConsumeType, ConsumerData};
-use protocol::bodies::topic_config::TopicConfig;
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::mqtt::names::DEFAULT_TOPIC;
 use protocol::names;
 use queue_list::declared::{self, ORDERED};
 use tracing::{debug, info};
@@ -67,8 +68,13 @@ fn lacks_mark(catalog: &Catalog, topic: &TopicConfig) -> bool {
     let name = &topic.topic_name;
     let is_decided =
         topic.attributes.contains_key(ORDERED) || declared::needs_list(&topic.attributes, topic.order);
-    let is_internal =
-        || names::is_group_topic(name) || catalog.topics.is_system(name) || name == JMS_REPLY_TOPIC;
+    // The trace topic is stored as an ordinary one. So is that of MQTT, to which no producer may send.
+    let is_internal = || {
+        names::is_group_topic(name)
+            || catalog.topics.is_system(name)
+            || [names::TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&name.as_str())
+            || (name == DEFAULT_TOPIC && !perm::is_writeable(topic.perm))
+    };
     !is_decided && !is_internal()
 }
 

@@ -1,6 +1,7 @@
 //! Tests that a master marks the topics whose clients depend on the order of their messages.
 
 use protocol::codes::{RequestCode, ResponseCode};
+use protocol::names::TRACE_TOPIC;
 use serde_json::json;
 
 use crate::support::*;
@@ -47,7 +48,7 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
     let mut wire = server.connect().await;
 
     let ordered = ["locked", "popped", "pulled", "keyed", "keyed-in-go"];
-    for topic in ordered.into_iter().chain(["concurrent", "declined"]) {
+    for topic in ordered.into_iter().chain(["concurrent", "declined", TRACE_TOPIC]) {
         wire.create_topic(topic, "1", "6").await;
         assert_eq!(wire.put(topic, "without a key", "").await.code, ResponseCode::SUCCESS);
     }
@@ -64,6 +65,7 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
     pop(&mut wire, "concurrent", "false").await;
     subscribe(&mut wire, "push", "CONSUME_PASSIVELY", "concurrent").await;
     subscribe(&mut wire, "TOOLS_CONSUMER", "CONSUME_ACTIVELY", "concurrent").await;
+    subscribe(&mut wire, "shipper", "CONSUME_ACTIVELY", TRACE_TOPIC).await;
     lock(&mut wire, "%RETRY%push").await;
     lock(&mut wire, "declined").await;
     wire.put("declined", "1", KEYED).await;
@@ -75,5 +77,6 @@ async fn a_topic_that_is_used_in_order_stays_marked_unless_it_declines() {
         wire.create_topic(topic, "2", "6").await;
         assert_eq!(mark(topic).as_deref(), Some("true"), "{topic}");
     }
+    assert_eq!(mark(TRACE_TOPIC), None);
     assert_eq!(["concurrent", "%RETRY%push", "declined"].map(mark), [None, None, Some("false".to_owned())]);
 }
