@@ -63,6 +63,9 @@ fn run_and_lose(dir: &Path) -> Vec<Phase> {
     let text = manifest(dir, 1).to_string();
     let mut cluster = Cluster::with_events(&text, &new_dir(dir, "original"), Environment::Inherited);
     let mut workload = Workload::start(local_command(&cluster.addresses(), Duration::from_secs(1), dir), dir);
+    // Its lite pull consumer would give it a queue list, and keep its messages off the new broker groups.
+    gantry(&cluster, &["topic", "create", PLAIN, "--ordered=false", "--yes"]);
+
     let mut phases = Vec::new();
     let mut phase = |groups, action: &dyn Fn(&mut Cluster)| {
         let start = now();
