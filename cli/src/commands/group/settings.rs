@@ -23,7 +23,7 @@ use crate::{attributes, owners, target};
 #[derive(Args)]
 #[command(after_help = "Examples:
   gantry group create billing --retries 5
-  # For gRPC consumers of a FIFO topic
+  # Let gRPC consumers read every topic in order
   gantry group create ledger --orderly
   # Let Java push consumers share all queues of a topic through POP
   gantry group create billing --mode pop --topic orders
