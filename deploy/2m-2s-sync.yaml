@@ -1,6 +1,6 @@
 # Two masters with a slave each, synchronous double write and two name servers. An acknowledged message is stored by
-# two members and survives the loss of either. If the slave does not store a message in time, the send returns
-# FLUSH_SLAVE_TIMEOUT, and the message remains on the master.
+# two members and survives the loss of either. If the slave does not store a message in time, the send fails,
+# although the message remains on the master.
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:

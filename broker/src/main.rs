@@ -99,6 +99,8 @@ fn main() -> anyhow::Result<()> {
     }
 
     let base = BaseConfig { config: parsed?, given: given.pairs.clone() };
+    base.config.access.check_exposure(&given.pairs, base.config.bind_address)?;
+
     let startup = Startup {
         log_format: base.config.log_format,
         log_level: base.config.live.log_level.clone(),

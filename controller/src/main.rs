@@ -28,6 +28,8 @@ fn main() -> anyhow::Result<()> {
     }
 
     let config = parsed?;
+    config.access.check_exposure(&given.pairs, config.bind_address)?;
+
     let startup = Startup {
         log_format: config.log_format,
         log_level: config.live.log_level.clone(),

@@ -14,6 +14,8 @@ kind: ConfigMap
 metadata: { name: takeover-0 }
 data:
   slave.properties: |
+    # Like the old cluster. If that has access control, set aclMode=enforce and innerUserFile.
+    aclMode=off
     brokerClusterName=DefaultCluster
     brokerName=broker-a
     brokerRole=SLAVE

@@ -19,6 +19,8 @@ fn main() -> anyhow::Result<()> {
         return given.print(parsed, Config::FIELDS.read, |config| (config.to_properties(), config.unknown));
     }
     let config = parsed?;
+    config.access.check_exposure(&given.pairs, config.bind_address)?;
+
     config.startup().run(async |shutdown| {
         given.log_comments(&config.unknown);
         let listeners = Listeners::bind(&config).await?;

@@ -22,6 +22,7 @@ fn main() -> anyhow::Result<()> {
         return given.print(parsed, Config::FIELDS.read, |config| (config.to_properties(), config.unknown));
     }
     let config = parsed?;
+    config.access.check_exposure(&given.pairs, config.bind_address)?;
 
     // Two threads, so that one can serve while the other blocks on disk I/O for a KV change.
     let startup = Startup {

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::header::FieldValue;
 use protocol::message::{self, Decoded};
+use protocol::reasons::{NotDurable, Rejection};
 use protocol::requests::{Fields, SendMessage};
 use testkit::wait::until;
 
@@ -164,7 +165,8 @@ impl Ledger {
     }
 
     fn record(&self, id: u64, response: Response) -> std::io::Result<bool> {
-        let is_late = STORED_NOT_DURABLE.contains(&response.code);
+        let late_code = late_code(&response);
+        let is_late = late_code.is_some();
         if self.fails_over && (is_late || response.code == ResponseCode::SERVICE_NOT_AVAILABLE) {
             return Ok(false);
         }
@@ -178,8 +180,8 @@ impl Ledger {
         let mut late = self.late.lock().unwrap_or_else(|e| e.into_inner());
         let other = acknowledged.get(&position).or_else(|| late.get(&position).map(|(_, stored)| stored));
         assert_eq!(other, None, "two messages were stored at {position:?}, the later is {id}");
-        if is_late {
-            late.insert(position, (response.code, stored));
+        if let Some(code) = late_code {
+            late.insert(position, (code, stored));
         } else {
             acknowledged.insert(position, stored);
         }
@@ -277,9 +279,14 @@ impl Ledger {
     }
 }
 
-/// Response codes for a message that is stored but not flushed or replicated as required.
-const STORED_NOT_DURABLE: [ResponseCode; 3] =
-    [ResponseCode::FLUSH_DISK_TIMEOUT, ResponseCode::SLAVE_NOT_AVAILABLE, ResponseCode::FLUSH_SLAVE_TIMEOUT];
+/// Returns Apache RocketMQ's code for a message that is stored but not flushed or replicated as required. Its brokers
+/// and those of 0.3 respond with that code, and later ones name the cause of an error.
+fn late_code(response: &Response) -> Option<ResponseCode> {
+    match Rejection::read(response.field(Rejection::FIELD)) {
+        Some(Rejection::NotDurable(cause)) => Some(cause.apache_code()),
+        _ => NotDurable::of_code(response.code).map(|_| response.code),
+    }
+}
 
 /// Extracts the physical offset, the last 16 hex digits, from a broker-assigned message id.
 fn physical(id: &str) -> u64 {

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use testkit::http;
+use testkit::light;
 use testkit::wait::DEADLINE;
 use testkit::wait::{until, until_within};
 
@@ -78,7 +79,8 @@ struct Running {
 }
 
 impl Server {
-    /// Configures a server in its own directory under `parent` without starting it.
+    /// Configures a server in its own directory under `parent` without starting it. A broker is light unless `settings`
+    /// say otherwise.
     pub fn new(
         parent: &Path,
         name: &str,
@@ -89,7 +91,10 @@ impl Server {
     ) -> Server {
         let dir = parent.join(name);
         fs::create_dir_all(dir.join("store")).expect("the test directory is writable");
-        let lines: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect();
+        let is_broker = matches!(program, Program::Broker | Program::MeasuredBroker);
+        let light = if is_broker { light::broker([]) } else { Vec::new() };
+        let lines: Vec<String> =
+            light.iter().chain(settings).map(|(key, value)| format!("{key}={value}\n")).collect();
         fs::write(dir.join("settings.properties"), lines.concat()).expect("the test directory is writable");
         let running = Mutex::default();
         Server { name: name.to_owned(), program, dir, port, health, small_disk, soft_limit: None, running }

@@ -2,7 +2,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{CommandHead, FrameView};
-use protocol::header::{LANGUAGE_JAVA, Serialization, V5_0_0, VERSION};
+use protocol::header::{LANGUAGE_GO, LANGUAGE_JAVA, Serialization, V5_0_0, VERSION};
 
 /// Identifies a request and determines how its response is encoded.
 #[derive(Debug, Clone, Copy)]
@@ -16,6 +16,7 @@ pub struct Caller {
     /// The client expects no response.
     pub oneway: bool,
     is_before_5_0: bool,
+    is_go: bool,
 }
 
 impl Caller {
@@ -28,6 +29,7 @@ impl Caller {
             serialization: h.serialization,
             oneway: h.is_oneway(),
             is_before_5_0: h.version < V5_0_0,
+            is_go: h.language == LANGUAGE_GO,
         }
     }
 
@@ -35,13 +37,21 @@ impl Caller {
     ///
     /// Java 4.x and C++ clients take any error of an offset query for a missing offset, and skip to the end of the
     /// queue. After a timeout they ask again. A denial is sent, because nobody could find its cause otherwise.
+    ///
+    /// The Go client takes any response to a send-back for success, and commits its offset past the message. After a
+    /// timeout it consumes the message again.
     pub fn gets_response(&self, code: ResponseCode) -> bool {
-        let is_misread = self.code == RequestCode::QUERY_CONSUMER_OFFSET
-            && self.is_before_5_0
-            && !matches!(
-                code,
-                ResponseCode::SUCCESS | ResponseCode::QUERY_NOT_FOUND | ResponseCode::NO_PERMISSION
-            );
+        let is_misread = match self.code {
+            RequestCode::QUERY_CONSUMER_OFFSET => {
+                self.is_before_5_0
+                    && !matches!(
+                        code,
+                        ResponseCode::SUCCESS | ResponseCode::QUERY_NOT_FOUND | ResponseCode::NO_PERMISSION
+                    )
+            }
+            RequestCode::CONSUMER_SEND_MSG_BACK => self.is_go && code != ResponseCode::SUCCESS,
+            _ => false,
+        };
         !self.oneway && !is_misread
     }
 

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use crate::base::clock::{blocking, now_ms};
 use crate::base::journal::LoadError;
 use crate::base::offsets::Queues;
+use crate::base::settings::live_values::FlushMode;
 use crate::catalog::metadata::Change as MetadataChange;
 use crate::catalog::metadata::log::MetadataLog;
 use crate::catalog::tables::callers::Callers;
@@ -133,6 +134,16 @@ impl Catalog {
         {
             tracing::debug!("cannot log consumer offsets for slaves yet: {e}");
         }
+    }
+
+    /// With synchronous flush, makes the offsets of a fixed master survive a power cut. Concurrent calls share a write. An
+    /// elected master needs none, because it restores its offsets from the log.
+    pub fn flush_offsets(&self) -> io::Result<()> {
+        let is_fixed_master = self.failover.is_none() && self.role.is_master();
+        if is_fixed_master && self.live.load().flush == FlushMode::Sync {
+            blocking(|| self.persist_offsets())?;
+        }
+        Ok(())
     }
 
     /// Writes the offsets that have changed. Durable on return.

@@ -119,8 +119,8 @@ impl SlaveLog<'_> {
     }
 }
 
-/// Appends records that come from the archive instead of a master.
-pub(crate) fn append_archived(catalog: &Catalog, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
+/// Appends records that come from the archive or a slave instead of a master.
+pub(crate) fn append_copied(catalog: &Catalog, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
     let link = catalog.role.link();
     let recorded_epoch = AtomicU64::new(0);
     SlaveLog { catalog, link, master: Kind::Gantry, history: None, recorded_epoch }.append(at, bytes)
@@ -138,10 +138,7 @@ pub(crate) fn reset_log(catalog: &Catalog, link: &SlaveLink, begin: u64) -> io::
 
 /// Lets consumers read up to a physical offset.
 pub(super) fn confirm(catalog: &Catalog, to: u64) {
-    catalog.store.confirm(to, &mut |queue, tags_code| match tags_code {
-        Some(tags_code) => catalog.suspended_pulls.wake(queue, tags_code),
-        None => catalog.suspended_pulls.wake_all(queue),
-    });
+    catalog.suspended_pulls.confirm(&catalog.store, to);
 }
 
 /// Sets aside and truncates the log from `to`, or from the last intact offset before it. Blocks on disk I/O.

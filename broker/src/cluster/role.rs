@@ -2,12 +2,14 @@
 //!
 //! - [`transition`]: role changes, and the tasks that each role runs
 //! - [`slave`]: finding, joining and replicating from the master; [`joins`], `admission`: which slaves a master accepts
+//! - [`longer_log`]: a fixed master copies what its slaves have and it has lost
 //! - [`reconcile`]: makes the tables agree with the log before a master's first append
 //! - [`controller_mode`]: roles assigned by controllers
 
 mod admission;
 pub mod controller_mode;
 pub mod joins;
+pub mod longer_log;
 pub mod reconcile;
 pub mod slave;
 pub mod transition;

@@ -100,6 +100,18 @@ pub(super) async fn sync_all(
     Ok(())
 }
 
+/// Copies all tables from a slave to its master, whose log is empty.
+pub(super) async fn sync_from_slave(catalog: &Catalog, slave: &Client) -> Result<(), SyncError> {
+    let link = catalog.role.link();
+    let absent = MissingEntries::Keep;
+    sync_topics(catalog, link, slave, Some(&BTreeMap::new()), absent).await?;
+    sync_groups(catalog, link, slave, absent).await?;
+    sync_offsets(catalog, link, slave, absent).await?;
+    sync_subscriptions(catalog, link, slave, Some(absent)).await?;
+    sync_users(catalog, link, slave, absent).await?;
+    Ok(())
+}
+
 /// Copies the tables whose files are damaged here from another replica.
 pub(crate) async fn sync_damaged(
     catalog: &Catalog,

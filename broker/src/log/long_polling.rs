@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use store::Queue;
+use store::{Queue, Store};
 
 use crate::base::tags::TagFilter;
 use crate::base::wake::WakeHandle;
@@ -70,6 +70,14 @@ impl SuspendedPulls {
     /// Wakes all waiters of a queue, for example when it is deleted.
     pub fn wake_all(&self, queue: &Queue) {
         self.wake_matching(queue, |_| true);
+    }
+
+    /// Lets consumers read up to a physical offset, and wakes those that wait for the records before it.
+    pub fn confirm(&self, store: &Store, to: u64) {
+        store.confirm(to, &mut |queue, tags_code| match tags_code {
+            Some(tags_code) => self.wake(queue, tags_code),
+            None => self.wake_all(queue),
+        });
     }
 
     /// Makes the suspended pulls of a queue respond now, without messages.

@@ -26,6 +26,7 @@ use crate::base::settings::live::Live;
 use crate::base::settings::live_values::FlushMode;
 use crate::log::archive::ArchiveState;
 use crate::log::disk_pool::DiskPool;
+use crate::log::flush_gate::FlushGate;
 use crate::log::long_polling::SuspendedPulls;
 use crate::log::rates::Rates;
 use crate::log::role::failover::Failover;
@@ -51,6 +52,8 @@ pub struct Replica {
     pub(crate) first_checkpoint: Mutex<()>,
     /// Suspended pulls (long polling).
     pub suspended_pulls: Arc<SuspendedPulls>,
+    /// Keeps unflushed records from consumers.
+    pub flush_gate: FlushGate,
     /// Threads for the requests that wait for the disk.
     pub disk_pool: DiskPool,
     /// Limits on what clients leave in memory.
@@ -101,6 +104,7 @@ impl Replica {
         let server = access::Server::Broker { cluster: config.cluster.clone() };
         let access = Access::open(&config.access, server).map_err(LoadError::Access)?;
 
+        let suspended_pulls = Arc::<SuspendedPulls>::default();
         Ok(Replica {
             tls,
             access,
@@ -113,7 +117,8 @@ impl Replica {
             boot_ms: now_ms(),
             archive,
             first_checkpoint: Mutex::default(),
-            suspended_pulls: Arc::default(),
+            flush_gate: FlushGate::new(store.clone(), suspended_pulls.clone()),
+            suspended_pulls,
             disk_pool: DiskPool::default(),
             budgets: Budgets::new(&config),
             live: Live::new(config.live.clone(), config.write_grace, now_ms()),
@@ -234,6 +239,12 @@ impl Replica {
         self.stopping.load(Ordering::Relaxed)
     }
 
+    /// Turns the [`FlushGate`] on or off as the settings require, and passes the flushed offset to it.
+    pub fn update_flush_gate(&self) {
+        self.flush_gate.set(self.failover.is_none() && self.live.load().flush == FlushMode::Sync);
+        self.flush_gate.on_flushed(self.store.flushed_offset());
+    }
+
     /// Records the flush mode, which determines whether a power loss can drop data that this member has reported. May
     /// block on disk I/O.
     pub(crate) fn record_flush_mode(&self, mode: FlushMode) -> io::Result<()> {
@@ -242,7 +253,7 @@ impl Replica {
                 confirmer.set_flushed_acks(mode == FlushMode::Sync);
                 mode == FlushMode::Sync
             }
-            // A fixed master delivers messages before it has flushed them, in either mode.
+            // A fixed master replicates messages before it has flushed them, in either mode.
             None if self.role.is_master() => false,
             None => return Ok(()),
         };

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use protocol::reasons::NotDurable;
 use protocol::requests::{EncodeExt, PopTooLarge};
 use remoting::Reply;
 use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use store::RoleGeneration;
 use tokio::sync::Semaphore;
 
-use crate::base::caller::{is_reply, is_send};
 use crate::base::error::ResponseError;
+use crate::base::settings::live_values::FlushMode;
 use crate::base::wake::WakeHandle;
 use crate::log::disk_pool::DiskNeed;
 use crate::log::replica::Replica;
@@ -28,9 +29,9 @@ pub enum HandlerResult {
     Ready(Reply),
     /// Lacks something that is being fetched from the archive. Sent only if the archive does not respond in time.
     Incomplete(Reply),
-    /// Sent when the condition is met, or with a timeout code if that takes too long.
+    /// Sent when the condition is met, or as an error if that takes too long.
     Deferred(AckCondition, Reply),
-    /// Sent when a consumer's progress is in the log and replicated; see [`crate::server::connection::consumer_acks`].
+    /// Sent when a consumer's progress is as durable as a send; see [`crate::server::connection::consumer_acks`].
     Saved(Progress, Reply),
     /// Produced later, when data arrives or the request times out.
     Suspended(SuspendedRequest),
@@ -170,12 +171,12 @@ impl HandlerResult {
         }
     }
 
-    /// Defers a ready response until a consumer's progress is replicated, if sends wait for slaves too.
+    /// Defers a ready response until a consumer's progress is flushed and replicated, as far as sends wait for that.
     pub fn once_saved(self, replica: &Replica, progress: Progress) -> HandlerResult {
+        let settings = replica.live.load();
+        let sends_wait = settings.flush == FlushMode::Sync || settings.required_acks() > 1;
         match self {
-            HandlerResult::Ready(reply) if replica.live.load().required_acks() > 1 => {
-                HandlerResult::Saved(progress, reply)
-            }
+            HandlerResult::Ready(reply) if sends_wait => HandlerResult::Saved(progress, reply),
             response => response,
         }
     }
@@ -206,15 +207,12 @@ pub(crate) fn apply_ack_outcome(
         return;
     }
 
-    let carries_message = is_send(request) || is_reply(request);
-    if carries_message && code == ResponseCode::SERVICE_NOT_AVAILABLE {
+    if request.stores_message() && code == ResponseCode::SERVICE_NOT_AVAILABLE {
         let ResponseError { code, remark, .. } = ResponseError::no_longer_master();
         return reply.set_error(code, remark);
     }
-    if carries_message {
-        // Set only the code. A remark that suggests a retry would cause duplicates.
-        reply.code = code;
-        return;
+    if let Some(cause) = NotDurable::of_response(request, code) {
+        return report_not_durable(reply, cause);
     }
 
     let warning = match code {
@@ -247,6 +245,13 @@ pub(crate) fn apply_ack_outcome(
             code => reply.set_error(code, remark),
         }
     }
+}
+
+/// Turns the response to a stored send into an error.
+pub(crate) fn report_not_durable(reply: &mut Reply, cause: NotDurable) {
+    let stored = std::mem::take(reply);
+    reply.set_error(NotDurable::CODE, cause.remark());
+    reply.set_ext(cause.with_fields(stored));
 }
 
 /// Returns whether the caller relies on a successful response, so that no failover may undo the request.

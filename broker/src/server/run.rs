@@ -32,7 +32,7 @@ use crate::catalog::replay;
 use crate::cluster::archive::{handover, standby};
 use crate::cluster::identity::Identity;
 use crate::cluster::repair;
-use crate::cluster::role::{controller_mode, reconcile};
+use crate::cluster::role::{controller_mode, longer_log, reconcile};
 use crate::messaging::{retention, takeover};
 use crate::server::broker::Broker;
 use crate::server::lifecycle::live_watch::LiveWatch;
@@ -193,9 +193,12 @@ impl Process {
             () = self.shutdown.wait() => return Ok(()),
         }
 
+        let was_blank = longer_log::is_blank(&broker.role_context);
         let is_following = standby::is_needed(&broker.archive_context).await;
+        let has_followed = !is_following || self.follow_archive(&broker, &sockets, secure.as_ref()).await?;
+
         let mut served = Ok(());
-        if !is_following || self.follow_archive(&broker, &sockets, secure.as_ref()).await? {
+        if has_followed && self.recover_longer_log(&broker, was_blank).await {
             let handing_over_to = tokio::task::block_in_place(|| prepare_role(&broker))?;
             if !is_following {
                 self.go_live(&broker)?;
@@ -214,6 +217,16 @@ impl Process {
         self.tasks.shutdown().await;
         info!("broker stopped");
         served
+    }
+
+    /// Lets a fixed master copy what its slaves have, and returns whether the broker may serve. If not, it must stop.
+    async fn recover_longer_log(&self, broker: &Broker, was_blank: bool) -> bool {
+        let is_from_archive = was_blank && !broker.store.is_empty_log();
+        tokio::select! {
+            biased;
+            () = longer_log::recover(&broker.role_context, &self.health, is_from_archive) => true,
+            () = self.shutdown.wait() => false,
+        }
     }
 
     /// Starts the store's threads, the metrics and the probes, and lets live settings reach the broker.

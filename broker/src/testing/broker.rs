@@ -59,8 +59,7 @@ fn open_store(
     clock: fn() -> i64,
 ) -> (Config, Arc<Store>) {
     let defaults = [("storePathRootDir", dir.to_str().unwrap()), ("mappedFileSizeCommitLog", "16MiB")];
-    let settings: Vec<_> =
-        defaults.iter().chain(settings).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+    let settings = testkit::light::broker(defaults.iter().chain(settings));
     let config = Config::from_properties(&settings).unwrap();
     let store = Store::open(StoreConfig { clock, ..config.store() }, disk).unwrap();
     (config, store)

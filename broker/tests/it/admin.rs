@@ -27,8 +27,7 @@ const G_ON_T: [(&str, &str); 2] = [("group", "G"), ("topic", "T")];
 /// Starts a broker with a two-queue topic `T`, without the background cleanup threads.
 async fn start(settings: &[(&str, &str)]) -> (TempDir, Unflushed, Wire) {
     let dir = tempfile::tempdir().unwrap();
-    let broker =
-        Unflushed::start(dir.path(), &[&[("flushDiskType", "ASYNC_FLUSH")], settings].concat()).await;
+    let broker = Unflushed::start(dir.path(), settings).await;
     let mut wire = broker.connect().await;
     wire.create_topic("T", "2", "6").await;
     (dir, broker, wire)

@@ -175,6 +175,7 @@ fn what_cannot_work_is_rejected_with_the_remedy() {
         ("enableControllerMode=true\nbrokerId=-1", &["-p"], "number the replicas of a broker group"),
         ("", &["--enable-proxy"], "also start `gantry-proxy -n HOST:PORT`"),
         ("", &["other.conf"], "use -c FILE"),
+        ("", &["bindAddress=0.0.0.0", "storePathRootDir=broker.conf/none"], "aclMode=off"),
     ] {
         let error = Home::new(file).run(&[], arguments).unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -185,4 +186,12 @@ fn what_cannot_work_is_rejected_with_the_remedy() {
 fn the_important_settings_are_printed_without_the_others() {
     let printed = Home::new("flushDiskType=SYNC_FLUSH").run(&[], &["-m"]).unwrap();
     assert!(printed.contains("\nflushDiskType=SYNC_FLUSH\n") && !printed.contains("maxTopics"), "{printed}");
+}
+
+#[test]
+fn without_settings_a_broker_flushes_every_send_and_creates_no_topic() {
+    let printed = Home::new("").run(&[], &["-m"]).unwrap();
+    for line in ["flushDiskType=SYNC_FLUSH", "autoCreateTopicEnable=false"] {
+        assert!(printed.lines().any(|printed| printed == line), "{printed}");
+    }
 }

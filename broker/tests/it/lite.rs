@@ -733,3 +733,20 @@ async fn a_pop_takes_nothing_that_exceeds_its_limit_and_tells_the_size() {
     let second = pop(first.field("neededBytes")).await;
     assert_eq!((popped(&second).len(), second.field("orderCountInfo")), (1, "0"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_synchronous_flush_an_acknowledgement_survives_a_crash() {
+    let settings = [("flushDiskType", "SYNC_FLUSH")];
+    let (dir, member, mut client) = start(&settings, &[]).await;
+    client.subscribe(&["a"]).await;
+    client.send(&[("a", "done")]).await;
+    assert_eq!(client.drain().await, "a 0 done");
+    client.send(&[("a", "open")]).await;
+    member.kill().await;
+
+    let member = Member::start(dir.path(), &settings).await;
+    let mut client = Client::of(&member, "c").await;
+    client.subscribe(&["a"]).await;
+    assert_eq!(client.drain().await, "a 1 open");
+    member.stop().await;
+}

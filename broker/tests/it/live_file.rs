@@ -139,7 +139,7 @@ async fn file_settings_apply_promptly_and_an_invalid_file_changes_nothing() {
     broker.write_live(&format!("{sync}configRevision=2"));
     let now = broker.status_until("revision 2", |status| status.config_revision == 2).await;
     assert_ne!(now.config_hash, before.config_hash);
-    assert_eq!(wire.put("T", "two", "").await.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
+    assert_eq!(wire.put("T", "two", "").await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
     assert_eq!(wire.put("U", "one", "").await.code, ResponseCode::TOPIC_NOT_EXIST);
     broker.write_live("brokerRole=ASYNC_MASTER\ninSyncReplicas=9\nconfigRevision=3");
     let status = broker.status_until("a validation error", |status| !status.reason.is_empty()).await;
@@ -149,7 +149,7 @@ async fn file_settings_apply_promptly_and_an_invalid_file_changes_nothing() {
     );
     assert_eq!(
         wire.put("T", "three", "").await.code,
-        ResponseCode::FLUSH_SLAVE_TIMEOUT,
+        ResponseCode::SERVICE_NOT_AVAILABLE,
         "the last valid settings stay in effect"
     );
     broker.write_live("brokerRole=ASYNC_MASTER\nconfigRevision=3");
@@ -167,7 +167,7 @@ async fn file_settings_apply_promptly_and_an_invalid_file_changes_nothing() {
 async fn every_live_setting_can_be_changed_while_the_broker_runs() {
     let dir = tempfile::tempdir().unwrap();
     let broker = ready(dir.path(), "configRevision=1").await;
-    let all = "autoCreateSubscriptionGroup=false autoCreateTopicEnable=false brokerIP1=10.9.8.7 brokerPermission=4 \
+    let all = "autoCreateSubscriptionGroup=false autoCreateTopicEnable=false expectedSlaves=1 brokerIP1=10.9.8.7 brokerPermission=4 \
         brokerRole=SYNC_MASTER diskMaxUsedSpaceRatio=50 diskSpaceCleanForciblyRatio=60 diskSpaceWarningLevelRatio=70 \
         fileReservedTime=9 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=9 haCatchUpBytesPerSecond=65536 \
         haMaxTimeSlaveNotCatchup=900 inSyncReplicas=2 listeners=external=mq:1,internal=10.9.8.7:10911 logLevel=warn \

@@ -19,6 +19,7 @@ mod java_master;
 mod large_responses;
 mod lite;
 mod live_file;
+mod longer_log;
 mod lost_master;
 mod membership;
 mod ordered_use;

@@ -384,7 +384,7 @@ async fn topic_change_is_acknowledged_after_name_servers_know_it() {
         let (created, sent) = (format!("Made{n}"), format!("Sent{n}"));
         assert_eq!(wire.create_topic(&created, "1", "6").await.code, ResponseCode::SUCCESS);
         assert!(is_registered_topic(&created), "{created}");
-        let response = wire.put(&sent, "x", "WAIT\u{1}false\u{2}").await;
+        let response = wire.put(&sent, "x", "").await;
         assert_eq!((response.code, response.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
         assert!(is_registered_topic(&sent), "{sent}");
         wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", &created)], b"").await;
@@ -402,8 +402,8 @@ async fn hanging_name_server_briefly_delays_only_the_topic_creation() {
     wire.create_topic("Old", "1", "6").await;
     name_server.hangs.store(true, Relaxed);
     let send = RequestCode::SEND_MESSAGE_V2;
-    let first = wire.send(send, &message_fields("New", "0", "WAIT\u{1}false\u{2}"), b"x").await;
-    let others = ["New", "Old"].map(|topic| message_fields(topic, "0", "WAIT\u{1}false\u{2}"));
+    let first = wire.send(send, &message_fields("New", "0", ""), b"x").await;
+    let others = ["New", "Old"].map(|topic| message_fields(topic, "0", ""));
     for fields in others {
         let response = wire.call(send, &fields, b"x").await;
         assert_eq!(response.code, ResponseCode::SUCCESS, "it does not wait: {response:?}");

@@ -44,8 +44,7 @@ impl Fixture {
 
     async fn with_settings(settings: &[(&str, &str)]) -> Fixture {
         let dir = tempfile::tempdir().unwrap();
-        let server =
-            Unflushed::start(dir.path(), &[&[("flushDiskType", "ASYNC_FLUSH")], settings].concat()).await;
+        let server = Unflushed::start(dir.path(), settings).await;
         let authorizer = &server.broker.access.authorizer;
         let [inner_users, super_users] = ["inner", "root"].map(|name| vec![Credentials::new(name, "pw")]);
         authorizer.set_policy(&Policy { mode: Mode::Enforce, inner_users, super_users, ..Policy::default() });

@@ -29,17 +29,19 @@ async fn send(broker: &Unflushed, wire: &mut Wire) -> i32 {
     opaque
 }
 
+/// Returns the physical offset of a send.
+fn physical(sent: &Response) -> String {
+    u64::from_str_radix(&sent.field("msgId")[16..], 16).unwrap().to_string()
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn send_is_acknowledged_only_after_a_slave_reports_it() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
     let mut slave = MockSlave::connect(broker.ha, 0).await;
     let waiting = send(&broker, &mut wire).await;
-    // A send with `WAIT=false` gets its response immediately, as do all other requests.
-    let no_wait = wire.put("T", "y", "WAIT\u{1}false\u{2}").await;
-    assert_eq!((no_wait.code, no_wait.field("queueOffset")), (ResponseCode::SUCCESS, "1"));
-    assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 2);
-    let end = broker.store.queue("T", 0).unwrap().last_entry(true).unwrap().unwrap().physical;
+    let end = broker.store.written();
+    assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 1, "other requests do not wait");
     slave.receive(broker.store.written()).await;
     slave.acknowledge(&broker.broker, end - 1).await;
     wire.assert_no_response().await;
@@ -71,12 +73,12 @@ async fn an_acknowledgement_may_take_two_slaves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slow_slave_is_reported_as_flush_slave_timeout() {
+async fn a_send_that_a_slow_slave_lacks_is_an_error() {
     let (_dir, broker) = start(&[("slaveTimeout", "20")]).await;
     let mut slave = MockSlave::connect(broker.ha, 0).await;
     slave.acknowledge(&broker.broker, 0).await;
     let response = broker.connect().await.put("T", "x", "").await;
-    assert_eq!(response.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
+    assert_not_durable(&response, "NotReplicated");
     assert_eq!((response.field("queueOffset"), response.field("msgId").len()), ("0", 32), "it is stored");
 }
 
@@ -85,13 +87,17 @@ async fn sends_stop_waiting_for_slaves_that_are_long_absent() {
     let (_dir, broker) = start(&[("slaveTimeout", "1000")]).await;
     let mut wire = broker.connect().await;
     let first = wire.put("T", "x", "").await;
-    assert_eq!(first.code, ResponseCode::FLUSH_SLAVE_TIMEOUT, "it waited for one to come");
+    assert_not_durable(&first, "NotReplicated");
+    let sent_back = wire
+        .call(RequestCode::CONSUMER_SEND_MSG_BACK, &[("group", "G"), ("offset", &physical(&first))], b"")
+        .await;
+    assert_not_durable(&sent_back, "NotReplicated");
     for _ in 0..3 {
         // If the send waited, the pull after it would get its response first.
         let sent = send(&broker, &mut wire).await;
         wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "0"), b"").await;
         let (first, _pulled) = (wire.response().await, wire.response().await);
-        assert_eq!((first.opaque, first.code), (sent, ResponseCode::FLUSH_SLAVE_TIMEOUT));
+        assert_eq!((first.opaque, first.code), (sent, ResponseCode::SERVICE_NOT_AVAILABLE));
     }
     wire.set("slaveTimeout=60000").await;
     // Once a slave is connected, sends wait for it again.
@@ -122,13 +128,12 @@ async fn sync_flush_with_double_write_waits_for_both() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn response_code_names_the_timeout_and_slave_timeout_takes_precedence() {
-    use ResponseCode as R;
-    for (flushed, copied, flush_ms, slave_ms, code) in [
-        (false, true, "20", "60000", R::FLUSH_DISK_TIMEOUT),
-        (true, false, "60000", "20", R::FLUSH_SLAVE_TIMEOUT),
-        (false, false, "20", "30", R::FLUSH_SLAVE_TIMEOUT),
-        (false, false, "30", "20", R::FLUSH_SLAVE_TIMEOUT),
+async fn the_error_names_the_timeout_and_the_flush_takes_precedence() {
+    for (flushed, copied, flush_ms, slave_ms, reason) in [
+        (false, true, "20", "60000", "NotFlushed"),
+        (true, false, "60000", "20", "NotReplicated"),
+        (false, false, "20", "30", "NotFlushed"),
+        (false, false, "30", "20", "NotFlushed"),
     ] {
         let settings =
             [("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", flush_ms), ("slaveTimeout", slave_ms)];
@@ -144,7 +149,7 @@ async fn response_code_names_the_timeout_and_slave_timeout_takes_precedence() {
             slave.acknowledge_all(&broker).await;
         }
         let response = wire.response().await;
-        assert_eq!(response.code, code, "flushed {flushed}, copied {copied}");
+        assert_not_durable(&response, reason);
         assert_eq!(response.field("queueOffset"), "0", "it is stored");
     }
 }
@@ -226,7 +231,11 @@ async fn a_later_send_does_not_wait_for_the_slaves_of_an_earlier_one() {
     wire.set("brokerRole=ASYNC_MASTER\nsyncFlushTimeout=20").await;
     let late = send(&broker, &mut wire).await;
     let response = wire.response().await;
-    assert_eq!((response.opaque, response.code), (late, ResponseCode::FLUSH_DISK_TIMEOUT), "in its own time");
+    assert_eq!(
+        (response.opaque, response.code),
+        (late, ResponseCode::SERVICE_NOT_AVAILABLE),
+        "in its own time"
+    );
     wire.set("syncFlushTimeout=60000").await;
     let flushed = send(&broker, &mut wire).await;
     broker.store.flush_now();
@@ -253,7 +262,8 @@ async fn ha_status_shows_slave_progress() {
     let mut slave = MockSlave::connect(broker.ha, 0).await;
     // A slave is in sync only after it has caught up once.
     slave.acknowledge(&broker.broker, 0).await;
-    wire.put("T", "x", "WAIT\u{1}false\u{2}").await;
+    wire.oneway(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"x").await;
+    wire.assert_no_response().await;
     let end = broker.store.written();
     slave.receive(end).await;
     slave.acknowledge(&broker.broker, end - 1).await;
@@ -353,7 +363,7 @@ async fn pending_sends_get_a_slave_timeout_when_the_master_stops() {
     assert!(runtime(&mut wire, "commitLogMaxOffset").await > 0, "it is stored");
     broker.request_stop();
     let response = wire.response().await;
-    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::FLUSH_SLAVE_TIMEOUT));
+    assert_eq!((response.opaque, response.code), (waiting, ResponseCode::SERVICE_NOT_AVAILABLE));
     broker.stop().await;
 }
 
@@ -381,8 +391,7 @@ async fn cancellation_of_a_timer_is_acknowledged_only_when_a_slave_has_it() {
     broker.broker.put_topic(broker::catalog::tables::topics::read_write_topic("T", 1)).unwrap();
 
     // Both arrive in one read, so the timer is not yet in the log when its cancellation is read.
-    let time =
-        format!("TIMER_DELIVER_MS\u{1}{}\u{2}WAIT\u{1}false", broker::base::clock::now_ms() + 3_600_000);
+    let time = format!("TIMER_DELIVER_MS\u{1}{}", broker::base::clock::now_ms() + 3_600_000);
     let [timer, cancellation] =
         ["UNIQ_KEY", "TIMER_DEL_UNIQKEY"].map(|name| format!("{time}\u{2}{name}\u{1}K"));
     wire.queue(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", &timer), b"x", true);
@@ -459,7 +468,7 @@ async fn unreplicated_topic_change_is_reported_on_every_retry() {
         drop(slave);
     }
     let sent = wire.put("First", "x", "").await;
-    assert_eq!((sent.code, sent.field("queueOffset")), (ResponseCode::FLUSH_SLAVE_TIMEOUT, "0"));
+    assert_eq!((sent.code, sent.field("queueOffset")), (ResponseCode::SERVICE_NOT_AVAILABLE, "0"));
     let beat = br#"{"clientID":"c","consumerDataSet":[{"groupName":"G"}],"producerDataSet":[]}"#;
     assert_eq!(wire.call(RequestCode::HEART_BEAT, &[], beat).await.code, ResponseCode::SUCCESS);
     assert!(broker.broker.groups.get("G").is_some());

@@ -201,7 +201,7 @@ async fn topic_change_applies_immediately_to_connections_that_sent_to_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn metrics_show_the_times_of_the_tail_lock() {
     let dir = tempfile::tempdir().unwrap();
-    let running = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
+    let running = Unflushed::start(dir.path(), &[]).await;
     let metrics = daemon::metrics::Metrics::new();
     broker::server::metrics::register(&metrics, &running.broker, &Default::default());
 

@@ -54,7 +54,7 @@ async fn invalid_change_changes_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flush_mode_change_applies_from_the_next_send() {
     let dir = tempfile::tempdir().unwrap();
-    let broker = Unflushed::start(dir.path(), &[("flushDiskType", "ASYNC_FLUSH")]).await;
+    let broker = Unflushed::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     assert_eq!(wire.put("T", "x", "").await.code, ResponseCode::SUCCESS);
     wire.set("flushDiskType=SYNC_FLUSH").await;

@@ -23,6 +23,7 @@ use remoting::Limits;
 use store::Store;
 use store::disk::Disk;
 use store::disk::memory::MemoryDisk;
+use testkit::light;
 use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -67,7 +68,7 @@ fn pairs(dir: &Path, settings: &[(&str, &str)]) -> Vec<(String, String)> {
         ("diskSpaceCleanForciblyRatio".to_owned(), "99".to_owned()),
         ("diskSpaceWarningLevelRatio".to_owned(), "100".to_owned()),
     ];
-    all.extend(settings.iter().map(|(k, v)| (k.to_string(), v.to_string())));
+    all.extend(light::broker(settings));
     all
 }
 
@@ -126,7 +127,7 @@ impl Unflushed {
     }
 
     pub async fn start_on(disk: Arc<dyn Disk>, dir: &Path, settings: &[(&str, &str)]) -> Unflushed {
-        let config = config(dir, &[&[("flushDiskType", "SYNC_FLUSH")], settings].concat());
+        let config = config(dir, settings);
         let store = Store::open(config.store(), disk).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
@@ -387,4 +388,14 @@ pub fn pull_fields<'a>(
         ("subscription", tags),
         ("subVersion", "1"),
     ]
+}
+
+/// Asserts that a send has failed with a code that every client takes for an error, although it may be stored.
+pub fn assert_not_durable(response: &Response, reason: &str) {
+    let expected = (ResponseCode::SERVICE_NOT_AVAILABLE, reason);
+    assert_eq!((response.code, response.field("gantryReason")), expected, "{response:?}");
+    assert!(
+        response.remark.ends_with("the message may be stored, but can be lost; send it again"),
+        "{response:?}"
+    );
 }

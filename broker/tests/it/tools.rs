@@ -12,9 +12,6 @@ use protocol::{message, properties};
 
 use crate::support::*;
 
-/// Makes a send skip the wait for the flush, which never happens in these tests.
-const NO_WAIT: &str = "WAIT\u{1}false\u{2}";
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rocketmq_exporter_can_read_every_key_it_asks_for() {
     let dir = tempfile::tempdir().unwrap();
@@ -80,7 +77,7 @@ async fn recent_traffic_is_reported_under_java_stat_names() {
     let (mut wire, begun) = (broker.connect().await, Instant::now());
     broker.broker.stats.sample(&broker.broker, begun);
     for _ in 0..25 {
-        wire.put("T", "x", NO_WAIT).await;
+        wire.put("T", "x", "").await;
     }
     broker.broker.stats.sample(&broker.broker, begun + Duration::from_secs(10));
     for (name, key, sum) in [

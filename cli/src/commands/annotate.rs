@@ -40,7 +40,7 @@ pub struct Approve {
 
 /// Discards a broker's store, so that the broker can start empty
 ///
-/// Use it when a volume is lost or holds the store of another broker. A slave then replicates from its master. Messages
+/// Use it when a volume is lost or holds the store of another broker. It then copies from the other replicas. Messages
 /// that only this broker had are lost, so the command asks for confirmation, and without a terminal it needs --yes. The
 /// request stays on the cluster until --clear removes it. With -n HOST:PORT it targets the cluster of gantry up.
 #[derive(Args)]
@@ -173,7 +173,7 @@ fn replace_warning(cluster: &ObservedCluster, pod: &str) -> String {
     let lost = if elected.any(|group| group.members.iter().any(|member| member.pod == pod)) {
         "it copies from the current master, and messages that only it had are lost"
     } else if pod.ends_with("-0") {
-        "it is the master: messages that only it had are lost"
+        "it is the master: it copies from its slaves, and messages that only it had are lost"
     } else {
         "it copies from its master again"
     };
@@ -258,7 +258,7 @@ mod tests {
         }
         assert_eq!(
             replace_warning(&cluster(status, None), "mq-broker-0-0"),
-            "the data on the volume of mq-broker-0-0 will be discarded: it is the master: messages that only it had are lost"
+            "the data on the volume of mq-broker-0-0 will be discarded: it is the master: it copies from its slaves, and messages that only it had are lost"
         );
     }
 }

@@ -14,6 +14,7 @@ use protocol::bodies::topic_config::{CreateTopicList, TopicConfig};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::ExtWriter;
 use protocol::json::JsonBody;
+use protocol::reasons::NotDurable;
 use protocol::requests::{
     CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply, QueryConsumerOffset,
     QueueBound, SearchOffset, SendMessage, SendMessageReply, TopicName, UpdateConsumerOffset,
@@ -25,19 +26,6 @@ use crate::error::{Call, RequestError, none_on};
 /// Timeout of all broker requests except sends and pulls.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The durability that a stored message reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// The durability that the broker is configured for.
-    AsConfigured,
-    /// Stored, but not on the disk in time.
-    FlushDiskTimeout,
-    /// Stored, but not on the replicas in time.
-    FlushReplicaTimeout,
-    /// Stored, but there is no replica.
-    NoReplica,
-}
-
 /// Result of a send. For a batch it describes the first message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendResult {
@@ -47,8 +35,6 @@ pub struct SendResult {
     pub queue_id: i32,
     /// Offset in that queue.
     pub queue_offset: i64,
-    /// Flush and replication status.
-    pub durability: Durability,
 }
 
 /// Outcome of a pull.
@@ -96,7 +82,7 @@ pub struct Queue<'a> {
 /// Sends a message, or a batch if `header.batch` is set. The message may have been stored even if the call fails.
 ///
 /// # Errors
-/// Any response code that does not map to a [`Durability`].
+/// Any response code but `SUCCESS`; see also [`RequestError::is_not_durable`].
 pub async fn send(
     client: &Client,
     header: &SendMessage<'_>,
@@ -116,20 +102,20 @@ pub async fn send_with_revision(
 ) -> Result<SendResult, RequestError> {
     let code = if header.batch { RequestCode::SEND_BATCH_MESSAGE } else { RequestCode::SEND_MESSAGE_V2 };
     let call = Call { client, code, timeout };
-    let response = call.send(&SendFields { header, revision }, body).await?;
-    let durability = match response.code {
-        ResponseCode::SUCCESS => Durability::AsConfigured,
-        ResponseCode::FLUSH_DISK_TIMEOUT => Durability::FlushDiskTimeout,
-        ResponseCode::FLUSH_SLAVE_TIMEOUT => Durability::FlushReplicaTimeout,
-        ResponseCode::SLAVE_NOT_AVAILABLE => Durability::NoReplica,
-        _ => return Err(call.rejected(response)),
-    };
+    let mut response = call.send(&SendFields { header, revision }, body).await?.with_precise_code();
+    if response.code != ResponseCode::SUCCESS {
+        // Apache RocketMQ and Gantry 0.3 give these codes no remark.
+        if let Some(cause) = NotDurable::of_code(response.code) {
+            response.remark = Some(cause.remark().to_owned());
+        }
+        return Err(call.rejected(response));
+    }
+
     let reply = SendMessageReply::read(&response.fields()).map_err(|error| call.unreadable(error))?;
     Ok(SendResult {
         offset_id: reply.msg_id.into_owned(),
         queue_id: reply.queue_id,
         queue_offset: reply.queue_offset,
-        durability,
     })
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
-use protocol::reasons::Rejection;
+use protocol::reasons::{NotDurable, Rejection};
 use protocol::requests::{DecodeExt, EncodeExt};
 use remoting::{CallError, Client, Response};
 use tokio::time::{Instant, sleep};
@@ -48,6 +48,11 @@ impl RequestError {
             RequestError::Rejected { code, .. } => Some(*code),
             RequestError::Call(_) | RequestError::Unreadable { .. } => None,
         }
+    }
+
+    /// Returns whether a send was stored, but not flushed or replicated in time.
+    pub fn is_not_durable(&self) -> bool {
+        self.response_code().and_then(NotDurable::of_code).is_some()
     }
 }
 

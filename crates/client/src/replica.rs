@@ -73,6 +73,8 @@ pub struct GantryMaster {
     pub segment_bytes: Option<u64>,
     /// See [`JoinReply::lineage`].
     pub lineage: Option<u64>,
+    /// See [`JoinReply::starts`].
+    pub starts: Vec<(String, u32, u64)>,
 }
 
 /// The offset range of a master's commit log.
@@ -84,7 +86,8 @@ pub struct LogBounds {
     pub end: u64,
 }
 
-/// Sends a slave's identity to its master and returns the master's HA info.
+/// Sends a slave's identity to its master and returns the master's HA info. A fixed master that is about to copy a
+/// slave's log asks that slave in the same way.
 ///
 /// # Errors
 /// Rejected if the master belongs to another group. The remark names both groups.
@@ -107,7 +110,7 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
     let gantry = match identity {
         None => None,
         Some((cluster, broker_name)) => {
-            let JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage } =
+            let JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage, starts } =
                 decode(&call, response.body).await?;
             Some(GantryMaster {
                 cluster,
@@ -118,6 +121,7 @@ pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Mas
                 claim,
                 segment_bytes,
                 lineage,
+                starts,
             })
         }
     };

@@ -67,6 +67,7 @@ impl<E: Error + 'static> From<E> for Problem {
             ) => {
                 problem.may_be_done = true;
             }
+            Some(error) if error.is_not_durable() => problem.may_be_done = true,
             _ => {}
         }
         problem

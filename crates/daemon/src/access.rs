@@ -2,6 +2,7 @@
 //! metrics. The decisions themselves are made in the `access` crate.
 
 mod audit;
+mod exposure;
 mod settings;
 mod usage;
 
@@ -27,6 +28,7 @@ use crate::metrics::Metrics;
 pub use audit::Audit;
 use audit::Denials;
 pub(crate) use audit::Values;
+pub use exposure::Exposed;
 pub use settings::Settings;
 
 /// Files are compared by content, because timestamps and inodes are unreliable in a mounted Secret.

@@ -1097,7 +1097,7 @@ pub const MANUAL: &[Reason] = &[
         "The volume of a broker or controller is missing, on a node that no longer exists, or empty although it had a \
          store. The pod stays out of service, in case the data can be restored.",
         "Restore the volume. If that is impossible, `gantry replace-store NAME POD --yes` discards its data: a slave \
-         copies from its master. Without controllers, a master starts empty and its messages are lost. \
+         copies from its master, and a master without controllers from its slaves. What no other replica has is lost. \
          `brokers.storage.onLostVolume: Replace` does so automatically for slaves and for a minority of the controllers. \
          See docs/operate/storage.md#replace-a-lost-volume.",
     ),

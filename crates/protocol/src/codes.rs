@@ -109,6 +109,19 @@ impl RequestCode {
         matches!(self, RequestCode(1001..=1006 | 1008..=1013) | RequestCode::CONTROLLER_RAFT)
     }
 
+    /// Returns whether a client sends the request to store a message: a send, a reply or a send-back.
+    pub const fn stores_message(self) -> bool {
+        matches!(
+            self,
+            RequestCode::SEND_MESSAGE
+                | RequestCode::SEND_MESSAGE_V2
+                | RequestCode::SEND_BATCH_MESSAGE
+                | RequestCode::SEND_REPLY_MESSAGE
+                | RequestCode::SEND_REPLY_MESSAGE_V2
+                | RequestCode::CONSUMER_SEND_MSG_BACK
+        )
+    }
+
     /// Returns whether the request is one of [`crate::mqtt`].
     pub const fn is_mqtt_request(self) -> bool {
         matches!(self, RequestCode(19060..=19069))

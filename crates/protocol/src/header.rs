@@ -29,6 +29,8 @@ pub const V5_0_0: i32 = 413;
 pub const FIRST_WITH_GO_AWAY: i32 = 476;
 /// The language code in all responses, because every client knows it.
 pub const LANGUAGE_JAVA: u8 = 0;
+/// The language byte of the Go client.
+pub const LANGUAGE_GO: u8 = 9;
 
 /// How a header is written; the top byte of a frame's second word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

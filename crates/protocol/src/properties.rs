@@ -105,8 +105,6 @@ pub struct Reserved<'p> {
     pub uniq_key: Option<&'p str>,
     /// `REPLY_TO_CLIENT` is present.
     pub has_reply_to: bool,
-    /// `WAIT` is `false`: do not wait for flush or replicas.
-    pub no_wait: bool,
     /// `DELAY` or one of the timer properties.
     pub delay: Option<&'p str>,
     /// `TRAN_MSG` is `true`.
@@ -138,8 +136,8 @@ impl<'p> Reserved<'p> {
     fn set(&mut self, entry: &'p str) {
         if let Some(value) = entry.strip_prefix("UNIQ_KEY\u{1}") {
             self.uniq_key = Some(value);
-        } else if let Some(value) = entry.strip_prefix("WAIT\u{1}") {
-            self.no_wait = value == "false";
+        } else if entry.starts_with("WAIT\u{1}") {
+            // Most sends have it. It is ignored, because some clients send `false` unasked.
         } else if let Some(value) = entry.strip_prefix("TAGS\u{1}") {
             self.tags = Some(value);
         } else if let Some(value) = entry.strip_prefix("KEYS\u{1}") {
@@ -226,7 +224,7 @@ mod tests {
         let p =
             "x\u{1}1\u{2}TAGS\u{1}t\u{2}\u{1}y\u{2}UNIQ_KEY\u{1}u\u{1}v\u{2}WAIT\u{1}false\u{2}KEYS\u{1}k";
         let r = reserved(p);
-        assert_eq!((r.tags, r.uniq_key, r.keys, r.no_wait), (Some("t"), Some("u\u{1}v"), Some("k"), true));
+        assert_eq!((r.tags, r.uniq_key, r.keys), (Some("t"), Some("u\u{1}v"), Some("k")));
         assert_eq!(reserved(""), Reserved::default());
         assert_eq!(reserved("TAGS"), Reserved::default());
         assert_eq!(reserved("DELAY\u{1}3").delay, Some("3"));

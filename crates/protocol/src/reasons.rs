@@ -3,9 +3,11 @@
 //! Each is sent as a typed value next to its English text. Readers use the value, and accept one that they do not know.
 
 mod holder;
+mod not_durable;
 mod rejection;
 mod warning;
 
 pub use holder::Holder;
+pub use not_durable::NotDurable;
 pub use rejection::Rejection;
 pub use warning::{ClockProblem, LogDamage, NamedGroups, TableLimit, UnreadableRange, Warning};

@@ -175,6 +175,16 @@ impl Response {
         }
         Rejection::read(&self.field(Rejection::FIELD)?)
     }
+
+    /// Gives a send that is stored but not durable the code that Apache RocketMQ and Gantry 0.3 use. Its code on the wire
+    /// also stands for sends that were not stored, which may be repeated at once.
+    #[must_use]
+    pub fn with_precise_code(mut self) -> Response {
+        if let Some(Rejection::NotDurable(cause)) = self.rejection() {
+            self.code = cause.apache_code();
+        }
+        self
+    }
 }
 
 impl EncodeExt for Response {

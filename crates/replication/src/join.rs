@@ -52,7 +52,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.end > master.end {
         return Join::Reject {
             why: format!(
-                "this slave's log holds {own_range}, its master's only {master_range}: the slave has {} bytes that the master has lost or never had; either restore the master's data, or empty the slave's store and restart it to discard them",
+                "this slave's log holds {own_range}, its master's only {master_range}: the slave has {} bytes that the master has lost or never had; keep this store, and restart the master, which then copies them",
                 own.end - master.end
             ),
         };
@@ -70,7 +70,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.tail_matches == Some(false) {
         return Join::Reject {
             why: format!(
-                "this slave's log holds {own_range}, its master's {master_range}, but the slave's last record differs from the master's: the logs have diverged; compare them, then empty the store of the broker whose log you discard and restart it"
+                "this slave's log holds {own_range}, its master's {master_range}, but the slave's last record differs from the master's: the logs have diverged, and each may have messages that the other lacks; save a copy of this store, from which `gantry store dump` reads them, before you replace it"
             ),
         };
     }

@@ -13,7 +13,7 @@ const APACHE_KEYS: &str = include_str!("unknown/apache_keys.txt");
 
 /// Settings whose default gives less durability or security than a user who sets them wants. So do those in the tables
 /// of TLS and access control.
-pub(crate) const CRITICAL: [&str; 14] = [
+pub(crate) const CRITICAL: [&str; 15] = [
     broker::flushDiskType.name,
     broker::brokerRole.name,
     broker::inSyncReplicas.name,
@@ -21,6 +21,7 @@ pub(crate) const CRITICAL: [&str; 14] = [
     broker::storePathRootDir.name,
     broker::fileReservedTime.name,
     broker::expectedStoreId.name,
+    broker::expectedSlaves.name,
     broker::secureListenPort.name,
     broker::adminTokenFile.name,
     broker::proxyProtocolFrom.name,

@@ -134,6 +134,14 @@ impl Store {
         tracked.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
     }
 
+    /// Lets clients read the whole log, as before the first call of [`Store::confirm`]. Notifies nobody.
+    pub fn confirm_all(&self) {
+        let _tail = self.tail.lock();
+        let mut unconfirmed = self.unconfirmed.lock();
+        self.queues.confirmed.clear();
+        *unconfirmed = Unconfirmed::default();
+    }
+
     /// Locks the unconfirmed records for an append; `None` while clients may read the whole log. The caller holds the tail
     /// lock.
     #[inline]

@@ -18,7 +18,7 @@ const MAX_SEAL_WAIT: Duration = Duration::from_secs(1);
 
 impl Store {
     /// Writes the index files of segments that are complete.
-    pub(crate) fn seal_pending(&self) {
+    pub fn seal_pending(&self) {
         let _guard = self.maintenance.lock();
         self.seal_pending_locked();
     }

@@ -4,7 +4,7 @@
 //! - [`timed`]: upper bounds on wall-clock time, which only `make timed` enforces
 //! - [`random`]: the seeded generator
 //! - [`ports`]: port ranges for tests that run side by side
-//! - [`light`]: the configuration of clusters in tests that are not about the defaults
+//! - [`light`]: the configuration of clusters and brokers in tests that are not about the defaults
 //! - [`http`]: probes, metrics and admin requests
 //! - `kubernetes`: a fake API server, with the feature of that name
 //! - [`s3`]: a real S3 server, and a mock with the behaviour of other providers

@@ -27,6 +27,14 @@ pub fn complete(spec: &mut Value) {
     open(spec);
 }
 
+/// Returns the settings of a broker that acknowledges without a flush and creates a topic on its first send, followed by
+/// `settings`, which override them.
+pub fn broker<'a>(settings: impl IntoIterator<Item = &'a (&'a str, &'a str)>) -> Vec<(String, String)> {
+    let light = [("flushDiskType", "ASYNC_FLUSH"), ("autoCreateTopicEnable", "true")];
+    let owned = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
+    light.iter().map(owned).chain(settings.into_iter().map(owned)).collect()
+}
+
 /// Returns the only listener of a cluster, without TLS. A patch replaces the whole list, so it has to name the mode again.
 pub fn listeners(kind: &str) -> Value {
     json!([{ "name": "internal", "type": kind, "port": 10911, "tls": { "mode": "Disabled" } }])

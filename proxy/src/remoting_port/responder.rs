@@ -6,6 +6,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::{FLAG_ONEWAY, FLAG_RESPONSE, Header, Serialization, V5_0_0};
 use protocol::polls::{EmptyResponse, Poll};
+use protocol::reasons::NotDurable;
 use protocol::requests::NoFields;
 use remoting::{Peer, now_ms};
 use slab::Slab;
@@ -99,6 +100,18 @@ impl Requester {
         }
     }
 
+    /// Passes on a master's response. Apache RocketMQ and Gantry 0.3 report a send that is not durable with a code that
+    /// clients take for success.
+    fn pass_on(&self, response: &FrameView<'_>, out: &mut Vec<u8>) {
+        match NotDurable::of_response(self.code, ResponseCode(response.header.code)) {
+            None => pass_on(response, self.opaque, out),
+            Some(cause) => {
+                let head = self.head(NotDurable::CODE, Some(cause.remark()));
+                frame::encode(out, &head, &cause.with_fields(NoFields), &[]);
+            }
+        }
+    }
+
     /// Returns the code with which a failure is reported, or `None` if it gets no response.
     ///
     /// Clients before 5.0 take any error of an offset query for a missing offset, and skip to the end of the queue. A
@@ -146,7 +159,7 @@ impl Responder {
 
     pub fn on_response(&mut self, recipient: Recipient, response: &FrameView<'_>, out: &mut Vec<u8>) {
         match recipient {
-            Recipient::Client(requester) => pass_on(response, requester.opaque, out),
+            Recipient::Client(requester) => requester.pass_on(response, out),
             Recipient::Gather(key) => self.gathers[key].on_response(response, &self.peer.mailbox),
             Recipient::Nobody => {}
         }

@@ -62,6 +62,22 @@ async fn request_reaches_its_group_with_only_another_opaque_id() {
 }
 
 #[tokio::test]
+async fn a_send_that_an_older_broker_reports_as_not_durable_is_an_error() {
+    let mut fixture = start().await;
+    let mut client = Client::connect(&fixture, V4_9_8).await;
+
+    for code in [10, 11, 12] {
+        let head = client.head(SEND);
+        client.write(&head, &Fields(&[("n", "b")]), "body").await;
+        fixture.two.expect(SEND).await.respond_with(ResponseCode(code));
+
+        let response = client.next().await;
+        assert_eq!((response.opaque, response.code), (head.opaque, UNAVAILABLE.0));
+        assert!(response.remark.ends_with("send it again"), "{response:?}");
+    }
+}
+
+#[tokio::test]
 async fn route_names_only_the_proxy_and_keeps_the_queue_list() {
     let fixture = Fixture::start(&[("remotingAccessAddr", "mq.example.com:443")]).await;
     let group = |name, members| json!({"brokerName": name, "brokerAddrs": members, "cluster": "", "enableActingMaster": false});

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
+use rustix::process::Signal;
 use serde_json::Value;
 use testkit::segments::with_small_segments;
 use testkit::wait::until;
@@ -25,10 +26,44 @@ fn masters_and_slaves_of_the_synchronous_example_have_the_same_bytes() {
     run_example("2m-2s-sync.yaml");
 }
 
-fn run_example(example: &str) {
+#[test]
+fn a_fixed_master_whose_store_is_replaced_gets_all_messages_from_its_slave() {
+    let cluster = start("2m-2s-async.yaml");
+    let ledger = Ledger::default();
+    let send = |count| {
+        let mut talk = Connection::connect(&cluster.broker(0)).expect("the master serves");
+        for number in 0..count {
+            assert!(ledger.send(&mut talk, TOPIC, number % 4, 1_000).expect("the master answers"));
+        }
+        cluster.assert_logs_identical();
+    };
+    send(200);
+
+    let master = cluster.member(0, 0);
+    let process = cluster.process(&master).expect("the master runs");
+    process.signal(Signal::STOP);
+    until("the master to be suspended", || process.is_stopped());
+    std::fs::remove_dir_all(cluster.data().join(&master).join("store")).expect("our own store");
+    process.signal(Signal::KILL);
+
+    let name = master.strip_suffix("-broker-0-0").expect("the name of the first broker");
+    let mut replace = Command::new(gantry());
+    replace.args(["replace-store", name, &master, "--yes", "-n", &cluster.name_server(0)]);
+    until("the replacement to be accepted", || replace.output().expect("gantry runs").status.success());
+    cluster.wait_ready(&master);
+
+    send(1);
+    let report = ledger.judge(&cluster.broker(0), TOPIC, 4);
+    assert!(report.violations.is_empty() && report.stored == 201, "{report:#?}");
+}
+
+fn start(example: &str) -> Cluster {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(example);
-    let manifest = with_small_segments(&std::fs::read_to_string(file).expect("an example"));
-    let mut cluster = Cluster::from_manifest(&manifest);
+    Cluster::from_manifest(&with_small_segments(&std::fs::read_to_string(file).expect("an example")))
+}
+
+fn run_example(example: &str) {
+    let mut cluster = start(example);
     assert_eq!(cluster.topology(), (2, 2));
     let ledgers = [Arc::new(Ledger::default()), Arc::new(Ledger::default())];
     for (group, ledger) in (0..).zip(&ledgers) {

@@ -89,6 +89,7 @@ config_struct! {
         pub listeners: ListenerAddresses =
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,
+        pub expected_slaves: Option<usize> = key::expectedSlaves.parsed("a number", read_count, print_count),
         pub past_redirects: Vec<RangeInclusive<u64>> = key::pastRedirects.parsed(PERIODS, read_periods, |periods| {
             Vec::from_iter(periods.iter().map(|period| format!("{}-{}", period.start(), period.end()))).join(",")
         }),
@@ -156,6 +157,14 @@ impl LiveSettings {
 fn read_addresses(text: &str) -> Option<Vec<String>> {
     let addresses = text.split([';', ',']).map(str::trim).filter(|address| !address.is_empty());
     addresses.map(|address| is_address(address).then(|| address.to_owned())).collect()
+}
+
+fn read_count(text: &str) -> Option<Option<usize>> {
+    text.parse().ok().map(Some)
+}
+
+fn print_count(count: &Option<usize>) -> String {
+    count.map(|count| count.to_string()).unwrap_or_default()
 }
 
 fn read_periods(text: &str) -> Option<Vec<RangeInclusive<u64>>> {

@@ -118,12 +118,14 @@ impl MetadataLog {
         result.and_then(|result| logged.map(|()| result))
     }
 
-    /// Returns the condition for acknowledging the last change: as many replicas as a send needs. No flush is required,
-    /// because the tables are already durable. `None` if there is nothing to wait for.
+    /// Returns the condition for acknowledging the last change, which is that of a send. The tables are already durable,
+    /// but a master that copies the lost end of its log from a slave applies the earlier changes in it again. `None` if
+    /// there is nothing to wait for.
     pub fn ack_condition(&self, replica: &Replica) -> Option<AckCondition> {
         let (generation, end) = *self.last.lock();
         let condition = progress::ack_condition(replica, generation, end, Instant::now())?;
-        condition.replication.is_some().then_some(AckCondition { flush: None, ..condition })
+        let is_unflushed = self.is_enabled() && replica.store.flushed_offset() < end;
+        (condition.replication.is_some() || is_unflushed).then_some(condition)
     }
 
     /// Logs the offsets that changed since the last call. After a failure, the next call retries them.

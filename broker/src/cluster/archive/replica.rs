@@ -51,7 +51,7 @@ impl Replica for ArchiveContext {
     fn append(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
         // First, so that a crash in between loses none.
         blocking(|| apply_deletions(&self.store, bytes))?;
-        blocking(|| followed_log::append_archived(self, at, bytes)).map(drop).map_err(io::Error::other)
+        blocking(|| followed_log::append_copied(self, at, bytes)).map(drop).map_err(io::Error::other)
     }
 
     fn truncate(&self, to: u64) -> io::Result<()> {

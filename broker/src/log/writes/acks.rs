@@ -3,13 +3,13 @@
 //! | Flush | Replication | Code |
 //! |---|---|---|
 //! | in time, or not required | in time, or not required | SUCCESS |
-//! | late | in time, or not required | FLUSH_DISK_TIMEOUT |
-//! | any | late | FLUSH_SLAVE_TIMEOUT |
+//! | late | any | FLUSH_DISK_TIMEOUT |
+//! | in time, or not required | late | FLUSH_SLAVE_TIMEOUT |
 //! | any, after the broker stopped being the master | not both in time | SERVICE_NOT_AVAILABLE |
 //!
-//! All codes but the last mean that the message is stored. As in Java, the response is sent once both have completed or
-//! timed out, and a replication timeout takes precedence. With the last code, the next master may lack the message, so
-//! clients resend it to another broker.
+//! The response is sent once both have completed or timed out. A late flush takes precedence, because some requests
+//! succeed without their slaves. A send gets neither timeout code: see [`protocol::reasons::NotDurable`]. With the last
+//! code, the next master may lack the message, so clients resend it to another broker.
 
 use std::time::{Duration, Instant};
 
@@ -108,8 +108,8 @@ impl AckCondition {
             _ if watermarks.is_final => Decision::Respond(ResponseCode::SERVICE_NOT_AVAILABLE),
             (Progress::Pending(a), Progress::Pending(b)) => Decision::Wait(a.max(b)),
             (Progress::Pending(a), _) | (_, Progress::Pending(a)) => Decision::Wait(a),
-            (_, Progress::Late) => Decision::Respond(ResponseCode::FLUSH_SLAVE_TIMEOUT),
-            (Progress::Late, Progress::InTime) => Decision::Respond(ResponseCode::FLUSH_DISK_TIMEOUT),
+            (Progress::Late, _) => Decision::Respond(ResponseCode::FLUSH_DISK_TIMEOUT),
+            (Progress::InTime, Progress::Late) => Decision::Respond(ResponseCode::FLUSH_SLAVE_TIMEOUT),
         }
     }
 
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn waits_for_both_and_replication_timeout_takes_precedence() {
+    fn waits_for_both_and_flush_timeout_takes_precedence() {
         let t = Instant::now();
         let until = |secs| Decision::Wait(t + Duration::from_secs(secs));
         let slaves_first = [
@@ -229,7 +229,7 @@ mod tests {
             (100, 99, 4, SLAVE_LATE),
             (99, 100, 4, until(5)),
             (99, 100, 5, FLUSH_LATE),
-            (99, 99, 5, SLAVE_LATE),
+            (99, 99, 5, FLUSH_LATE),
             (100, 100, 9, SUCCESS),
         ];
         check(t, condition(t, Some(5), Some(3)), &slaves_first);
@@ -239,7 +239,7 @@ mod tests {
             (99, 100, 1, FLUSH_LATE),
             (100, 99, 1, until(3)),
             (100, 99, 3, SLAVE_LATE),
-            (99, 99, 3, SLAVE_LATE),
+            (99, 99, 3, FLUSH_LATE),
         ];
         check(t, condition(t, Some(1), Some(3)), &flush_first);
     }

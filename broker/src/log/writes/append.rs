@@ -73,6 +73,11 @@ pub fn append_without_lease(replica: &Replica, batch: &mut Batch, received_at: I
     let confirmer = replica.role.master().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {
+        // Pulls are woken when the data is flushed.
+        None if replica.flush_gate.is_on() => {
+            replica.store.request_flush(replica.store.written());
+            numbers.count()
+        }
         None => numbers
             .inspect(|number| replica.suspended_pulls.wake(batch.queue(*number), batch.tags_code(*number)))
             .count(),

@@ -30,6 +30,9 @@ pub fn watermarks<'a>(
     replicated: &mut watch::Receiver<u64>,
 ) -> impl Fn(&AckCondition) -> Watermarks + 'a {
     let flushed = *flushed.borrow_and_update();
+    // A message must be readable when it is acknowledged.
+    replica.flush_gate.on_flushed(flushed);
+
     let members = || replica.live.load().required_acks();
     let before = members();
     let replicated = *replicated.borrow_and_update();

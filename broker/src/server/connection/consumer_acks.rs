@@ -1,5 +1,5 @@
-//! Makes the acknowledgements of consumers survive a failover. Those of one socket read share one record in the log, as
-//! sends share one write, and their responses wait until it is replicated.
+//! Makes the acknowledgements of consumers as durable as sends. Those of one socket read share one record in the log, as
+//! sends share one write, and their responses wait until it is flushed and replicated.
 
 use std::io;
 use std::time::Instant;
@@ -65,15 +65,13 @@ impl ConsumerAcks {
         let (generation, saved) = match progress {
             Progress::Pop(unsaved) => (unsaved.generation(), unsaved.save(catalog)),
             Progress::Offsets(generation) => {
-                (generation, blocking(|| catalog.metadata.log_offsets(catalog, &catalog.offsets)))
+                let logged = blocking(|| catalog.metadata.log_offsets(catalog, &catalog.offsets));
+                (generation, logged.and_then(|()| catalog.flush_offsets()))
             }
         };
 
-        // Another connection may have written these changes, so the whole log must be replicated. A flush would only
-        // matter if all replicas lost power, and then it costs a redelivery and no message.
+        // Another connection may have written these changes, so the whole log must be durable.
         let condition = progress::ack_condition(catalog, generation, catalog.store.written(), Instant::now());
-        let condition = condition.filter(|condition| condition.replication.is_some());
-        let condition = condition.map(|condition| AckCondition { flush: None, ..condition });
         Some(SavedBatch { condition: saved.map(|()| condition), replies })
     }
 }

@@ -16,6 +16,7 @@ use access::{MAX_THROTTLE_DELAY, Meter, Rate};
 use daemon::metrics::Sample;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame;
+use protocol::reasons::NotDurable;
 use remoting::connection::DRAIN_TIMEOUT;
 use remoting::transfers::{Allowance, MAX_SMALL_BYTES};
 use remoting::{Peer, Reply};
@@ -28,6 +29,7 @@ use crate::base::budget::{Reservation, SUSPENDED_BYTES};
 use crate::base::caller::{Caller, is_send};
 use crate::base::clock::sleep_until;
 use crate::base::error::ResponseError;
+use crate::base::settings::live_values::FlushMode;
 use crate::base::tenant::Tenant;
 use crate::base::wake::WakeHandle;
 use crate::log::disk_pool::{DiskNeed, DiskQueue, Lane};
@@ -47,8 +49,8 @@ use crate::server::handlers::send_message::{PendingSend, SendReply};
 
 /// Maximum suspended requests per connection. A client has one pull per queue.
 const MAX_SUSPENDED: usize = 16_384;
-/// Timeout for pending writes at shutdown. Shorter than the drain time, so that clients get a timeout code instead of
-/// no response.
+/// Timeout for pending writes at shutdown. Shorter than the drain time, so that clients get an error instead of no
+/// response.
 const SHUTDOWN_ACK_TIMEOUT: Duration = DRAIN_TIMEOUT.saturating_sub(Duration::from_millis(500));
 /// Size at which the output buffer is written before more responses are released.
 const MAX_OUTPUT_BYTES: usize = MAX_SMALL_BYTES;
@@ -349,13 +351,16 @@ impl PendingResponses {
 
     #[inline(never)]
     fn save_ack_batches(&mut self, out: &mut Vec<u8>) {
+        // A fixed master with asynchronous flush has no successor, and promises nothing about its disk.
+        let must_be_saved =
+            self.broker.failover.is_some() || self.broker.live.load().flush == FlushMode::Sync;
         while let Some(SavedBatch { condition, replies }) = self.consumer_acks.save_next(&self.broker) {
             for (caller, received_at, mut reply) in replies {
-                // A fixed master has no successor that could lack the change.
                 if let Err(e) = &condition
-                    && self.broker.failover.is_some()
+                    && must_be_saved
                 {
-                    let remark = format!("done, but a failover would undo it: {e}; repeat the request");
+                    let remark =
+                        format!("done, but a failover or a power cut would undo it: {e}; repeat the request");
                     reply.set_error(ResponseCode::SERVICE_NOT_AVAILABLE, remark);
                 }
                 let result = HandlerResult::Ready(reply).defer_until(*condition.as_ref().unwrap_or(&None));
@@ -415,14 +420,19 @@ impl PendingResponses {
 
     fn respond_to_sends(&mut self, batch: SentBatch, code: ResponseCode, out: &mut Vec<u8>) {
         let SentBatch { received_at, address, mut sends, mut stored, .. } = batch;
-        let mut responses = SendResponder::new(&self.broker, code, received_at);
-        for send in &sends {
-            if code == ResponseCode::SERVICE_NOT_AVAILABLE {
-                self.reject(&send.caller, &ResponseError::no_longer_master(), received_at, out);
-                continue;
+        let replies = sends.iter().map(|send| SendReply {
+            broker: &self.broker,
+            address,
+            send,
+            stored: &stored[send.records.clone()],
+        });
+        if code == ResponseCode::SUCCESS {
+            let mut responses = SendResponder::new(&self.broker, received_at);
+            for reply in replies {
+                responses.respond(&reply, out);
             }
-            let stored = &stored[send.records.clone()];
-            responses.respond(&SendReply { broker: &self.broker, address, send, stored }, out);
+        } else {
+            replies.for_each(|reply| self.fail_send(reply, code, received_at, out));
         }
 
         if sends.capacity() <= MAX_REUSED_CAPACITY && stored.capacity() <= MAX_REUSED_CAPACITY {
@@ -430,6 +440,22 @@ impl PendingResponses {
             stored.clear();
             self.spare = (sends, stored);
         }
+    }
+
+    /// Responds to a stored send whose acknowledgement condition ended with `code`.
+    #[cold]
+    fn fail_send(&self, reply: SendReply<'_>, code: ResponseCode, received_at: Instant, out: &mut Vec<u8>) {
+        let caller = reply.send.caller;
+        let Some(cause) = NotDurable::of_code(code) else {
+            return self.reject(&caller, &ResponseError::no_longer_master(), received_at, out);
+        };
+
+        let before = out.len();
+        if caller.gets_response(NotDurable::CODE) {
+            let head = caller.head(NotDurable::CODE, Some(cause.remark()));
+            frame::encode(out, &head, &cause.with_fields(reply), b"");
+        }
+        record(&self.broker, caller.code, NotDurable::CODE, received_at.elapsed(), out.len() - before);
     }
 
     // ---- suspended requests ----
@@ -775,7 +801,7 @@ impl PendingResponses {
     }
 }
 
-/// Encodes the responses to the stored sends of a batch. Records their metrics in bulk, at the latest on drop.
+/// Encodes the responses to the successful sends of a batch. Records their metrics in bulk, at the latest on drop.
 pub struct SendResponder<'a> {
     broker: &'a Broker,
     /// Accumulates the last `uncounted` responses, which share a request code.
@@ -784,9 +810,10 @@ pub struct SendResponder<'a> {
 }
 
 impl<'a> SendResponder<'a> {
-    /// Creates a responder that uses `code` for all sends of a batch.
-    pub fn new(broker: &'a Broker, code: ResponseCode, received_at: Instant) -> SendResponder<'a> {
-        let sample = Sample { result: code.0, latency: received_at.elapsed(), ..Sample::default() };
+    /// Creates a responder for the sends of a batch.
+    pub fn new(broker: &'a Broker, received_at: Instant) -> SendResponder<'a> {
+        let sample =
+            Sample { result: ResponseCode::SUCCESS.0, latency: received_at.elapsed(), ..Sample::default() };
         SendResponder { broker, sample, uncounted: 0 }
     }
 
@@ -796,7 +823,7 @@ impl<'a> SendResponder<'a> {
         let before = out.len();
         let caller = &reply.send.caller;
         if !caller.oneway {
-            frame::encode(out, &caller.head(ResponseCode(self.sample.result), None), reply, b"");
+            frame::encode(out, &caller.head(ResponseCode::SUCCESS, None), reply, b"");
         }
 
         if caller.code.0 != self.sample.request {

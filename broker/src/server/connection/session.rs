@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use access::{AuthCache, Meter, Mode};
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::polls::is_consumer_poll;
 use remoting::transfers::MAX_SMALL_BYTES;
@@ -343,7 +343,7 @@ impl BrokerSession {
         self.stored
             .extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOT_STORED)));
 
-        let mut responder = SendResponder::new(&self.broker, ResponseCode::SUCCESS, received_at);
+        let mut responder = SendResponder::new(&self.broker, received_at);
         let mut sends = std::mem::take(&mut self.sends);
         let address = self.address;
         sends.retain(|send| {
@@ -352,7 +352,7 @@ impl BrokerSession {
                 self.pending.reject(&send.caller, &error, received_at, out);
                 return false;
             }
-            if ack_condition.is_some() && send.wait_for_ack {
+            if ack_condition.is_some() {
                 return true;
             }
             let stored = &self.stored[send.records.clone()];
@@ -533,6 +533,7 @@ mod tests {
     use super::*;
 
     use protocol::bodies::topic_config::TopicConfig;
+    use protocol::codes::ResponseCode;
     use protocol::frame::{self, CommandHead, Decoded};
     use protocol::header::Serialization;
     use protocol::requests::Fields;

@@ -63,7 +63,6 @@ pub fn store_unbatched(
     let stored: Option<Vec<_>> = (0..batch.len()).map(|number| batch.stored(number)).collect();
     let stored = stored.ok_or_else(|| append_error(failure.as_ref()))?;
 
-    let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     let reply = OwnedReply { broker: broker.clone(), address, send, stored };
     Ok(HandlerResult::fields(reply).defer_until(ack_condition))
 }

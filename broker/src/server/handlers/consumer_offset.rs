@@ -147,8 +147,9 @@ fn not_found(remark: &str) -> ResponseError {
     ResponseError::new(ResponseCode::QUERY_NOT_FOUND, remark)
 }
 
-/// Commits a group's offset. In controller mode, a two-way request is acknowledged only after replication, so that the
-/// next master has the offset. `start_age_ms` is a Gantry extension: how long ago a group that is new here started.
+/// Commits a group's offset. With synchronous flush, a two-way request is acknowledged only once it is on the disk. In
+/// controller mode it also waits for replication, so that the next master has the offset.
+/// `start_age_ms` is a Gantry extension: how long ago a group that is new here started.
 pub fn update(
     broker: &Broker,
     caller: &Caller,
@@ -183,6 +184,8 @@ pub fn update(
     }
 
     broker.replicate_offsets();
+    broker.flush_offsets().map_err(ResponseError::failed)?;
+
     let is_elected = broker.failover.is_some() && broker.role.is_master();
     Ok(is_elected.then(|| broker.metadata.ack_condition(broker)).flatten())
 }

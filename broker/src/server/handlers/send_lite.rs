@@ -44,7 +44,6 @@ pub fn send(
         broker.paused_queues.confirm(broker, batch.queue(send.records.start))?;
     }
 
-    let ack_condition = ack_condition.filter(|_| send.wait_for_ack);
     Ok(HandlerResult::fields(OwnedReply { broker: broker.clone(), address, send, stored })
         .defer_until(ack_condition))
 }

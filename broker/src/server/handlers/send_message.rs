@@ -52,8 +52,6 @@ pub struct PendingSend {
     pub queue_id: u32,
     /// Unique key of the first record, echoed in the response.
     pub uniq_key: UniqKey,
-    /// Whether the response waits for the configured flush and replication.
-    pub wait_for_ack: bool,
     /// Whether the message names a client that expects a reply.
     expects_reply: bool,
     /// Whether a producer has chosen the queue by a key that a message carries.
@@ -69,7 +67,6 @@ impl PendingSend {
             records: 0..1,
             queue_id,
             uniq_key,
-            wait_for_ack: true,
             expects_reply: false,
             has_sharding_key: false,
         }
@@ -188,7 +185,6 @@ pub fn prepare(
         records: first..first,
         queue_id,
         uniq_key: UniqKey::Other("".into()),
-        wait_for_ack: true,
         expects_reply: false,
         has_sharding_key: false,
     };
@@ -380,7 +376,6 @@ fn push_one(
     check_properties(record.properties_len())?;
     pending.expects_reply = reserved.has_reply_to;
     pending.has_sharding_key = reserved.has_sharding_key;
-    pending.wait_for_ack = !reserved.no_wait;
 
     if reserved.priority {
         return push_by_priority(broker, frame, queue, record, &reserved, batch, pending);
@@ -578,7 +573,6 @@ fn push_batch(
 
     let outer = properties::reserved(record.properties);
     check_batched(&outer, record.properties_len())?;
-    pending.wait_for_ack = !outer.no_wait;
 
     // Validate all messages first: a batch is stored or rejected as a whole.
     let mut rest = record.body;

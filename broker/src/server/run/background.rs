@@ -51,6 +51,7 @@ pub(super) fn start(broker: &Arc<Broker>, health: &Health, is_registered: watch:
     background.spawn("lite-expiry", async move { lite::expiry::run(&b.lite_context).await });
     background.spawn("mqtt-maintenance", mqtt::maintenance::run(broker.mqtt_context.clone()));
     background.spawn("offset-replication", replicate_offsets(broker.clone()));
+    background.spawn("flush-gate", drive_flush_gate(broker.clone()));
     background.spawn("readiness", watch_readiness(broker.clone(), health.clone(), is_registered));
     background
 }
@@ -63,6 +64,20 @@ pub(super) fn maintain_store(broker: &Arc<Broker>, health: &Health, tasks: &mut 
     tasks.spawn("retention-hold", release_segments(broker.clone()));
     let broker = broker.clone();
     tasks.spawn("timer-index", async move { timer::maintain_runs(&broker, &broker.timers).await });
+}
+
+/// Makes flushed records readable, also those for which no response waits.
+async fn drive_flush_gate(broker: Arc<Broker>) {
+    let mut settings = broker.live.changes();
+    let mut flushed = broker.store.flushed();
+    loop {
+        broker.update_flush_gate();
+        // The broker owns both senders.
+        tokio::select! {
+            _ = settings.changed() => {}
+            _ = flushed.changed(), if broker.flush_gate.is_on() => {}
+        }
+    }
 }
 
 /// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has

@@ -26,6 +26,8 @@ pub(super) async fn serve(
     health: &Health,
     shutdown: &Shutdown,
 ) -> Result<(), RunError> {
+    broker.update_flush_gate();
+
     // Connections close shortly after the broker starts rejecting requests, so that pending responses are sent first.
     let (stop_connections, connections_stop) = watch::channel(false);
     let relay_checks = relay_checks::start(broker, &sockets.clients[0], shutdown);

@@ -43,8 +43,7 @@ pub fn open(dir: &Path, disk: Arc<dyn Disk>) -> Arc<Broker> {
 /// Opens a broker with a config adjusted by `tune`.
 pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<Broker> {
     let dir_entry = [("storePathRootDir", dir.to_str().unwrap())];
-    let settings: Vec<_> =
-        SETTINGS.iter().chain(&dir_entry).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+    let settings = testkit::light::broker(SETTINGS.iter().chain(&dir_entry));
     let mut config = Config::from_properties(&settings).unwrap();
     // Handlers read the real clock, which is decades behind the simulated one.
     config.timers.max_delay *= 1_000;

@@ -108,8 +108,7 @@ impl Fixture {
             ("mappedFileSizeCommitLog", "128KiB"),
             ("maxMessageSize", "4KiB"),
         ];
-        let pairs: Vec<_> =
-            usual.iter().chain(settings).map(|(k, v)| (k.to_string(), v.to_string())).collect();
+        let pairs = testkit::light::broker(usual.iter().chain(settings));
         let (config, disk) =
             (Config::from_properties(&pairs).unwrap(), FaultyDisk::new(Arc::new(memory.clone())));
         let store = Store::open(config.store(), Arc::new(disk.clone())).unwrap();

@@ -16,6 +16,7 @@ use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
 use remoting::{Limits, Stats};
 use store::Store;
 use store::disk::real::RealDisk;
+use testkit::light;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -50,7 +51,7 @@ fn config(dir: &Path, settings: &[(&str, &str)]) -> Config {
         ("diskSpaceCleanForciblyRatio".to_owned(), "99".to_owned()),
         ("diskSpaceWarningLevelRatio".to_owned(), "100".to_owned()),
     ];
-    all.extend(settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())));
+    all.extend(light::broker(settings));
     Config::from_properties(&all).unwrap()
 }
 

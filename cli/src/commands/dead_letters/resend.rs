@@ -17,7 +17,7 @@ use protocol::names::dlq_topic;
 use serde_json::json;
 
 use super::{CONCURRENCY, group_name, open, were_resent};
-use crate::commands::message::resend::{PRODUCER_GROUP, other_receivers, warn_if_not_durable};
+use crate::commands::message::resend::{PRODUCER_GROUP, other_receivers};
 use crate::confirm::Confirm;
 use crate::name_server::warn_without_master;
 use crate::output::{self, Format};
@@ -285,7 +285,7 @@ impl Run<'_> {
 
     async fn send(&self, prepared: &Prepared<'_>) -> Result<(), ResendError> {
         if !self.arguments.dry_run {
-            self.resender.send(prepared).await?.iter().for_each(warn_if_not_durable);
+            self.resender.send(prepared).await?;
         }
         Ok(())
     }

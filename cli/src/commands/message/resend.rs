@@ -4,7 +4,6 @@ use admin::history::{History, Outcome, State, distinct_messages, history};
 use admin::resend::{Destination, Prepared, Refusal, ResendError, Resender, choose_record};
 use anyhow::{anyhow, bail};
 use clap::Args;
-use client::broker::Durability;
 use client::message::ReceivedMessage;
 use client::producer::Receipt;
 use client::routes::Routes;
@@ -74,8 +73,7 @@ pub async fn run(
         result["new_id"] = json!(prepared.new_id);
         result["broker"] = json!(broker);
 
-        if let Some(receipt @ Receipt { sent, .. }) = &receipt {
-            warn_if_not_durable(receipt);
+        if let Some(Receipt { sent, .. }) = &receipt {
             line += &format!(" queue {} at {}", sent.queue_id, sent.queue_offset);
             result["queue"] = json!(sent.queue_id);
             result["offset"] = json!(sent.queue_offset);
@@ -102,15 +100,6 @@ pub async fn other_receivers(resender: &Resender, topic: &str, intended: Option<
         ([], _) => None,
         (named, []) => Some(format!("{warning}: {}", named.join(", "))),
         (named, rest) => Some(format!("{warning}: {} and {} more", named.join(", "), rest.len())),
-    }
-}
-
-pub fn warn_if_not_durable(Receipt { id, broker_name, sent, .. }: &Receipt) {
-    if sent.durability != Durability::AsConfigured {
-        output::note(&format!(
-            "gantry: warning: {id} is stored in {broker_name}, but not durably: {:?}",
-            sent.durability
-        ));
     }
 }
 

@@ -5,7 +5,6 @@ use std::io;
 use std::time::Instant;
 
 use admin::format::count;
-use client::broker::Durability;
 use client::producer::{Receipt, SendError};
 use client::{CallError, RequestError};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -150,37 +149,32 @@ impl Report {
         }
         if has_unknown_outcome(&stop.error) {
             text += "\nthe broker did not respond, so the last batch may be stored too, and would then be stored twice";
+        } else if matches!(stop.error.downcast_ref(), Some(SendError::Failed { source, .. }) if source.is_not_durable())
+        {
+            text += "\nthe last batch is not durable; it may be stored too, and would then be stored twice";
         }
         Some(text)
     }
 
     fn print(&mut self, line: u64, Receipt { id, broker_name, sent, .. }: &Receipt) -> io::Result<()> {
-        let caveat = match sent.durability {
-            Durability::AsConfigured => None,
-            Durability::FlushDiskTimeout => Some("not on disk in time"),
-            Durability::FlushReplicaTimeout => Some("not on the replicas in time"),
-            Durability::NoReplica => Some("there is no replica"),
-        };
         let (queue, offset) = (sent.queue_id, sent.queue_offset);
         if self.format == Format::Json {
             let mut object = json!({
-                "id": id, "broker": broker_name, "queue": queue, "offset": offset, "stored": true, "but": caveat,
+                "id": id, "broker": broker_name, "queue": queue, "offset": offset, "stored": true,
             });
             if self.has_lines {
                 object["line"] = json!(line);
             }
             return output::json(&object);
         }
-        let is_urgent = caveat.is_some() || self.is_interactive;
-        if !is_urgent && self.stored > MAX_LINES {
+        if !self.is_interactive && self.stored > MAX_LINES {
             return Ok(());
         }
         // A timer message gets its queue offset when it is delivered.
         let place =
             if self.is_delayed { format!("for queue {queue}") } else { format!("queue {queue} at {offset}") };
-        let caveat = caveat.map(|caveat| format!(", but {caveat}")).unwrap_or_default();
-        let text = format!("stored {id} in {broker_name} {place}{caveat}");
-        if is_urgent {
+        let text = format!("stored {id} in {broker_name} {place}");
+        if self.is_interactive {
             return self.progress.suspend(|| output::line(&text));
         }
         self.first_lines.push(text);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use client::broker::{self, Durability, PullStatus};
+use anyhow::{Context, Result};
+use client::broker::{self, PullStatus};
 use client::message::{read_records, unique_key};
 use client::routes::{RoutedQueue, Routes};
 use parking_lot::Mutex;
@@ -144,12 +144,7 @@ impl Run {
             ..send_header(&self.name, queue.queue_id as usize, &properties)
         };
         let client = routes.connections().to(&queue.addr).await?;
-        let durability = broker::send(&client, &header, body, self.load.timeout()).await?.durability;
-        ensure!(
-            durability == Durability::AsConfigured,
-            "{} responded to a send with {durability:?}",
-            queue.addr
-        );
+        broker::send(&client, &header, body, self.load.timeout()).await?;
         Ok(())
     }
 

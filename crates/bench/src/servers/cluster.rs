@@ -145,6 +145,8 @@ impl<'a> Cluster<'a> {
             ("namesrvAddr", format!("127.0.0.1:{}", self.name_server_port)),
             ("storePathRootDir", self.directory.0.join(name).display().to_string()),
             ("mappedFileSizeCommitLog", "64MiB".to_owned()),
+            ("flushDiskType", "ASYNC_FLUSH".to_owned()),
+            ("autoCreateTopicEnable", "true".to_owned()),
             ("autoCreateSubscriptionGroup", "true".to_owned()),
             // Consumers are silent while the cost of an idle broker is measured.
             ("channelExpiredTimeout", "3600000".to_owned()),

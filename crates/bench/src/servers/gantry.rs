@@ -127,6 +127,7 @@ impl<'a> Group<'a> {
             ("healthPort", ports.health().to_string()),
             ("namesrvAddr", format!("127.0.0.1:{}", self.ports.name_server)),
             ("storePathRootDir", self.directory.0.join(store).display().to_string()),
+            ("autoCreateTopicEnable", "true".to_owned()),
             ("autoCreateSubscriptionGroup", "true".to_owned()),
             ("diskMaxUsedSpaceRatio", "95".to_owned()),
         ]

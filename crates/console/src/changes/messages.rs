@@ -6,7 +6,6 @@ use admin::format;
 use admin::history;
 use admin::resend::{Destination, Refusal, ResendError, Resender, choose_record, was_resent};
 use admin::search::Search;
-use client::broker::Durability;
 use client::message::{Message, ReceivedMessage, unique_key};
 use client::producer::Receipt;
 use protocol::names::{DLQ_PREFIX, MAX_GROUP, dlq_topic};
@@ -65,7 +64,7 @@ pub async fn send(ctx: &RequestContext) -> Result<Change> {
     };
     preview.with_work(async move {
         let receipt = resender.send_to_topic(&unique_key(), &message).await.map_err(Problem::from);
-        vec![Outcome::of(Text::verbatim(&message.topic), receipt.and_then(stored_in_topic))]
+        vec![Outcome::of(Text::verbatim(&message.topic), receipt.map(|receipt| stored_in_topic(&receipt)))]
     })
 }
 
@@ -222,7 +221,7 @@ async fn send_copy(
         .await
         .map_err(|error| Problem { may_be_done: false, ..explain(error) })?;
     match resender.send(&prepared).await.map_err(explain)? {
-        Some(receipt) => stored_in_topic(receipt),
+        Some(receipt) => Ok(stored_in_topic(&receipt)),
         None => Ok(stored(&summary.broker, &prepared.new_id)),
     }
 }
@@ -281,16 +280,6 @@ fn stored(broker: &str, id: &str) -> Text {
     t!("stored on {broker} as {id}", "已存储到 {broker}，消息 ID 为 {id}")
 }
 
-fn stored_in_topic(receipt: Receipt) -> Result<Text> {
-    let stored = stored(&receipt.broker_name, &receipt.id);
-    match receipt.sent.durability {
-        Durability::AsConfigured => Ok(stored),
-        durability => Err(Problem {
-            may_be_done: true,
-            ..Problem::upstream(t!(
-                "{stored}, but not durably: {durability:?}",
-                "{stored}，但未达到配置的持久化要求：{durability:?}"
-            ))
-        }),
-    }
+fn stored_in_topic(receipt: &Receipt) -> Text {
+    stored(&receipt.broker_name, &receipt.id)
 }

@@ -14,7 +14,7 @@ use crate::config::{self, Reader};
 use crate::files::read_text;
 
 /// Maximum size of each file in bytes.
-const MAX_FILE_SIZE: usize = 256 << 10;
+pub(super) const MAX_FILE_SIZE: usize = 256 << 10;
 
 const MODES: [Mode; 3] = [Mode::Off, Mode::Report, Mode::Enforce];
 const DECISIONS: [Decision; 2] = [Decision::Deny, Decision::Allow];

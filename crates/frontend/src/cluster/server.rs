@@ -336,6 +336,8 @@ impl Server {
             self.update(|liveness| liveness.silent_since = None);
         }
 
+        // Repeating a send that is stored but not durable would store it once per attempt.
+        let response = response.with_precise_code();
         let remark = response.remark.as_deref().unwrap_or("");
         let is_temporary = match response.code {
             ResponseCode::SERVICE_NOT_AVAILABLE => true,

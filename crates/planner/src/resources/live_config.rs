@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use manifest::cluster::ExternalAccess;
+use manifest::cluster::{ExternalAccess, StorageType};
+use manifest::versions::is_before_1;
 use serde_json::json;
 
 use super::static_config::broker;
@@ -150,6 +151,9 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
         if let Some(store) = group_topology.stores.get(&ordinal) {
             put("expectedStoreId", store.clone());
         }
+        if GroupMaster::FIXED.ordinal() == Some(ordinal) && knows_expected_slaves(desired, group) {
+            put("expectedSlaves", slaves_with_store(desired, group_topology).to_string());
+        }
         if let Some(periods) = past_redirects(desired, group, group_topology) {
             put(PAST_REDIRECTS, periods);
         }
@@ -160,6 +164,19 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
 
     settings.extend(crate::archive::settings(desired, topology, group, ordinal));
     settings
+}
+
+/// Whether a group has a fixed master of a version with the setting `expectedSlaves`.
+fn knows_expected_slaves(desired: &Desired, group: u32) -> bool {
+    !desired.is_controller_mode(group) && !is_before_1(&desired.effective.version)
+}
+
+/// Returns how many slaves may have messages that a fixed master has lost. One that has never started has none.
+fn slaves_with_store(desired: &Desired, group: &GroupTopology) -> usize {
+    let slaves = (0..group.replicas).filter(|ordinal| GroupMaster::FIXED.ordinal() != Some(*ordinal));
+    // The stores on `emptyDir` volumes are not recorded.
+    let is_unrecorded = desired.spec().brokers.storage.kind == StorageType::EmptyDir;
+    slaves.filter(|ordinal| is_unrecorded || group.stores.contains_key(ordinal)).count()
 }
 
 /// Returns the previous revision if nothing changed, otherwise a new one.

@@ -25,6 +25,10 @@ pub struct JoinReply {
     /// must copy them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
+    /// Set only in the response of a slave to its master, which is about to copy its log: topic, queue id and first
+    /// offset of the queues that do not begin at 0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub starts: Vec<(String, u32, u64)>,
 }
 
 /// GET_LOG_RANGE (19020): requests a commit log range from another replica. The response is the longest prefix that the

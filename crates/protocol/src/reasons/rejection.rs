@@ -1,5 +1,6 @@
 //! The cause of an error response, where RocketMQ's response code stands for several.
 
+use super::NotDurable;
 use crate::frame::ExtWriter;
 use crate::requests::EncodeExt;
 
@@ -10,6 +11,8 @@ pub enum Rejection {
     RateQuota,
     /// The name server has just started, so a broker may still register the topic.
     RegistrationPending,
+    /// The message of a send is stored, but can still be lost.
+    NotDurable(NotDurable),
 }
 
 impl Rejection {
@@ -18,13 +21,21 @@ impl Rejection {
 
     /// Returns the cause that a response's [field](Rejection::FIELD) names, if this release knows it.
     pub fn read(field: &str) -> Option<Rejection> {
-        [Rejection::RateQuota, Rejection::RegistrationPending].into_iter().find(|known| known.name() == field)
+        let all = [
+            Rejection::RateQuota,
+            Rejection::RegistrationPending,
+            Rejection::NotDurable(NotDurable::Flush),
+            Rejection::NotDurable(NotDurable::Replication),
+        ];
+        all.into_iter().find(|known| known.name() == field)
     }
 
     fn name(self) -> &'static str {
         match self {
             Rejection::RateQuota => "RateQuota",
             Rejection::RegistrationPending => "RegistrationPending",
+            Rejection::NotDurable(NotDurable::Flush) => "NotFlushed",
+            Rejection::NotDurable(NotDurable::Replication) => "NotReplicated",
         }
     }
 }

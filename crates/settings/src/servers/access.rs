@@ -3,7 +3,8 @@
 use crate::table::table;
 
 table! {
-    /// `report` checks and logs requests but rejects none; `enforce` rejects them. Both need an internal user.
+    /// `report` checks and logs requests but rejects none; `enforce` rejects them. Both need an internal user. A server
+    /// whose `bindAddress` is not a loopback address starts only if this is set, here or in `aclFile`.
     aclMode: Choice(&["off", "report", "enforce"]) = "off", Live;
     /// The decision for a topic or consumer group that none of the user's ACL entries matches.
     aclDefaultPolicy: Choice(&["deny", "allow"]) = "deny", Live;

@@ -88,7 +88,8 @@ table! {
     flushPrewriteBytes: Bytes(0..=16 << 20) = 256 << 10, Restart;
     /// The rate at which the store is read in the background to detect corruption. 0 disables the scrub.
     scrubBytesPerSecond: Bytes(0..=1 << 30) = 8 << 20, Restart;
-    /// Whether a fixed master with a corrupt newest segment starts even though no slave has responded.
+    /// Whether a fixed master that has a corrupt newest segment, or may have lost messages, starts even though its slaves
+    /// have not responded.
     startWithoutRepair: Flag = false, Restart;
     /// Bytes at the end of the log that stay in the page cache. Older pages are evicted when page allocation slows down
     /// appends. 0 disables eviction.

@@ -22,6 +22,11 @@ impl Confirmed {
         Some(self.0.load(Ordering::SeqCst)).filter(|at| *at != ALL)
     }
 
+    /// Lets clients read everything.
+    pub fn clear(&self) {
+        self.0.store(ALL, Ordering::SeqCst);
+    }
+
     /// Lowers the offset to `end` when the log is truncated.
     pub fn end_at(&self, end: u64) {
         if let Some(at) = self.get() {

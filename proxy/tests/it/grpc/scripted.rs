@@ -132,7 +132,7 @@ impl ReceivedRequest {
         self.frame.view()
     }
 
-    fn respond(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
+    pub fn respond(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
         self.write(&CommandHead::response(&self.frame.view().header, code.0, None), fields, body);
     }
 

@@ -53,6 +53,22 @@ async fn message_rejected_by_one_broker_group_goes_to_another() {
 }
 
 #[tokio::test]
+async fn message_that_is_stored_but_not_durable_fails_without_a_second_copy() {
+    for (reason, code) in
+        [("NotFlushed", Code::MasterPersistenceTimeout), ("NotReplicated", Code::SlavePersistenceTimeout)]
+    {
+        let mut w = Fixture::start(&[]).await;
+        let sent = w.send(|_| ());
+        w.one.expect(SEND).await.respond(
+            ResponseCode::SERVICE_NOT_AVAILABLE,
+            &[("gantryReason", reason)],
+            b"",
+        );
+        assert_eq!(sent.await.unwrap(), code);
+    }
+}
+
+#[tokio::test]
 async fn a_message_group_waits_for_its_own_queue() {
     let mut w = Fixture::start(&[]).await;
     w.set_masters(&[("a", &w.one), ("b", &w.two)]);

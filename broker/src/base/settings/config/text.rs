@@ -36,9 +36,9 @@ mod tests {
     #[test]
     fn every_setting_is_written_as_it_was_given() {
         // Every value differs from its default, so a setting that is not parsed or written shows up.
-        let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s \
+        let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s expectedSlaves=2 \
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
-            listeners=internal=h:1 podIP=::2 podName=n/p autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \
+            listeners=internal=h:1 podIP=::2 podName=n/p autoCreateSubscriptionGroup=false autoCreateTopicEnable=true \
             defaultMessageRequestMode=POP enableRetryTopicV2=true keepRetryTopicV1=true maxPopInflightMessages=9 maxPopPollingSize=8 \
             aclMode=report aclDefaultPolicy=allow aclFile=/a innerUserFile=/i superUserFile=/s \
             archiveUrl=s3://a/b archiveRegion=r archiveEndpoint=https://e archiveCaFile=/ca archiveCredentialsDir=/c \
@@ -54,7 +54,7 @@ mod tests {
             cleanFileForciblyEnable=true deadPeerTimeoutSeconds=9 \
             diskSpaceCleanForciblyRatio=86 diskSpaceWarningLevelRatio=91 drainTimeoutMillis=1 enablePropertyFilter=false fileReservedTime=73 \
             externalListener=out externalNamesrvAddr=e:1;f:2 externalPermission=6 \
-            flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 scrubBytesPerSecond=0 \
+            flushConsumerOffsetInterval=101 flushDiskType=ASYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 scrubBytesPerSecond=0 \
             frameTimeoutMillis=101 haCatchUpBytesPerSecond=65536 haHousekeepingInterval=20001 haListenPort=77 \
             haMasterAddress=m:1 haMaxTimeSlaveNotCatchup=101 haSendHeartbeatInterval=5001 haTransferBatchSize=4096 \
             liteSubscriptionCheckTimeoutMills=1001 maxLiteSubscriptionCount=9 maxLmqConsumeQueueNum=9 \

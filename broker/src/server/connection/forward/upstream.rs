@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{FrameView, OwnedFrame};
 use protocol::polls::{self, EMPTY_RESPONSE_DELAY, EmptyResponse, Poll};
+use protocol::reasons::NotDurable;
 use protocol::requests::ForwardedFor;
 use remoting::transfers::Claim;
 use remoting::{Client, ClientOptions, Mailbox, Reply, Response};
@@ -19,7 +20,7 @@ use crate::base::caller::Caller;
 use crate::base::clock::now_ms;
 use crate::base::error::ResponseError;
 use crate::log::role::failover::{ReplicaState, Route};
-use crate::messaging::response::HandlerResult;
+use crate::messaging::response::{HandlerResult, report_not_durable};
 use crate::server::connection::forward::FORWARD_TIMEOUT;
 
 /// Delay before reconnecting to the master.
@@ -181,7 +182,7 @@ impl Upstream {
                 .is_none_or(|response| response.code == ResponseCode::SERVICE_NOT_AVAILABLE);
             let result = match poll.filter(|_| is_unavailable) {
                 Some(poll) => Ok(delayed_empty_response(poll).await),
-                None => result.map(to_handler_result),
+                None => result.map(|response| to_handler_result(caller.code, response)),
             };
             Completed { response: ForwardAction::Respond(caller, received_at, result), size, is_poll, claim }
         });
@@ -277,11 +278,16 @@ async fn delayed_empty_response(poll: Poll) -> HandlerResult {
     HandlerResult::Ready(reply)
 }
 
-fn to_handler_result(mut response: Response) -> HandlerResult {
+fn to_handler_result(request: RequestCode, mut response: Response) -> HandlerResult {
     let mut reply = Reply::default();
     reply.code = response.code;
     reply.remark = response.remark.clone();
     reply.body = std::mem::take(&mut response.body).into();
     reply.set_ext(response);
+
+    // A master of 0.3 uses codes that clients take for success.
+    if let Some(cause) = NotDurable::of_response(request, reply.code) {
+        report_not_durable(&mut reply, cause);
+    }
     HandlerResult::Ready(reply)
 }

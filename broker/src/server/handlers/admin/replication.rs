@@ -22,8 +22,8 @@ use crate::log::role::Role;
 use crate::log::role::link::Addresses;
 use crate::server::broker::Broker;
 
-/// Returns the master's addresses to a slave, or records the addresses that a master announces. Only a master returns
-/// data. A Gantry slave must belong to this group and also gets what it needs to join; its first request enables
+/// Returns the master's addresses to a slave, or records the addresses that a master announces. A slave returns data
+/// only to its master. A Gantry slave must belong to this group and also gets what it needs to join; its first request enables
 /// logging of table changes. May block on disk I/O.
 pub fn exchange_ha_info(
     broker: &Broker,
@@ -41,8 +41,8 @@ pub fn exchange_ha_info(
     }
 
     let Role::Master(_) = broker.role.current() else {
-        // A response without fields signals that this broker is not the master.
-        return Ok(None);
+        // A response without the master's addresses signals that this broker is not the master.
+        return Ok(describe_to_master(broker, r));
     };
 
     let mut response = ExchangeHaInfoReply {
@@ -69,11 +69,41 @@ pub fn exchange_ha_info(
         let claim = broker.archive.record().token();
         let lineage = Some(broker.role.link().applied.lineage());
         let segment_bytes = Some(broker.store.segment_bytes());
-        let reply = JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage };
+        let reply =
+            JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage, starts: Vec::new() };
         return Ok(Some((response, Some(reply))));
     }
 
     Ok(Some((response, None)))
+}
+
+/// Returns what a fixed master needs to copy this slave's log. `None` if the request is from anyone else.
+fn describe_to_master(
+    broker: &Broker,
+    r: &ExchangeHaInfo<'_>,
+) -> Option<(ExchangeHaInfoReply<'static>, Option<JoinReply>)> {
+    let config = &broker.config;
+    let is_own_group =
+        r.cluster_name.as_deref() == Some(&config.cluster) && r.broker_name.as_deref() == Some(&config.name);
+    if !is_own_group || r.broker_id != Some(0) {
+        return None;
+    }
+
+    let fields = ExchangeHaInfoReply {
+        master_ha_address: None,
+        master_flush_offset: None,
+        master_address: None,
+        cluster_name: Some(config.cluster.clone().into()),
+        broker_name: Some(config.name.clone().into()),
+    };
+    let store = &broker.store;
+    let log = JoinReply {
+        dropped: store.dropped(),
+        segment_bytes: Some(store.segment_bytes()),
+        starts: store.starts().queues,
+        ..JoinReply::default()
+    };
+    Some((fields, Some(log)))
 }
 
 /// Returns to another replica the longest prefix of a log range that is verified and common to both logs.

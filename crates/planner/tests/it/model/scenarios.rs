@@ -749,6 +749,20 @@ fn lost_volume_blocks_the_member_until_replacement_is_requested() {
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
 }
 
+#[test]
+fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
+    for (version, slaves) in [("0.3.0", None), ("1.0.0", Some("1"))] {
+        let mut world = settled(&testkit::light::manifest(&TWO_BY_TWO.replace("0.3.0", version)));
+        lose_volume(&mut world, "mq-broker-0-0");
+        run(&mut world, 20);
+        request_replacement(&mut world, "mq-broker-0-0");
+        settle(&mut world);
+
+        let expected = |pod: &str| world.members[pod].settings.get("expectedSlaves").map(String::as_str);
+        assert_eq!(["mq-broker-0-0", "mq-broker-0-1"].map(expected), [slaves, None], "{version}");
+    }
+}
+
 /// Sets the replace annotation that the blocked step's message suggests.
 fn request_replacement(world: &mut World, pod: &str) {
     let plan = world.live_plan();

@@ -14,11 +14,11 @@ table! {
     /// it.
     inSyncReplicas: Number(1..=MAX_IN_SYNC_REPLICAS as u64) = 1, Field("spec.brokers.replication.requiredAcks");
     /// Whether a message is acknowledged before (`ASYNC_FLUSH`) or after (`SYNC_FLUSH`) it is flushed to disk.
-    flushDiskType: Choice(&["ASYNC_FLUSH", "SYNC_FLUSH"]) = "ASYNC_FLUSH", Field("spec.brokers.flush.mode");
-    /// Time after which a send that awaits its flush gets `FLUSH_DISK_TIMEOUT`.
+    flushDiskType: Choice(&["ASYNC_FLUSH", "SYNC_FLUSH"]) = "SYNC_FLUSH", Field("spec.brokers.flush.mode");
+    /// Time after which a send that awaits its flush fails.
     syncFlushTimeout: Millis(1..=60_000) = 5_000, Live;
-    /// Time after which a send that awaits slaves gets `FLUSH_SLAVE_TIMEOUT`. The response is immediate if too few
-    /// slaves have been connected for that long. The default is below Java's 3000, at which clients time out.
+    /// Time after which a send that awaits slaves fails. It fails at once if too few slaves have been connected for
+    /// that long. The default is below Java's 3000, at which clients time out.
     slaveTimeout: Millis(1..=60_000) = 2_000, Live;
     /// On a slave, whether it serves pulls. On a master, whether it redirects consumers that are far behind to a slave.
     slaveReadEnable: Flag = false, Field("spec.brokers.slaveRead");
@@ -41,7 +41,7 @@ table! {
     /// Disk usage in percent from which sends are rejected. At least `diskSpaceCleanForciblyRatio`.
     diskSpaceWarningLevelRatio: Number(10..=100) = 90, Field("spec.brokers.storage.diskFullPercent");
     /// Whether a send to an unknown topic creates it.
-    autoCreateTopicEnable: Flag = true, Field("spec.brokers.autoCreateTopics");
+    autoCreateTopicEnable: Flag = false, Field("spec.brokers.autoCreateTopics");
     /// Whether a consumer group is created by its first consumer.
     autoCreateSubscriptionGroup: Flag = true, Field("spec.brokers.autoCreateConsumerGroups");
     /// `error`, `warn`, `info`, `debug`, `trace` or `off`, optionally per crate: `info,store=debug`.
@@ -73,6 +73,9 @@ table! {
     /// The ID that the broker's `store.json` must have. With a different or empty store, the broker serves nothing.
     /// Without this setting, any store of this broker is accepted, and so is an empty one.
     expectedStoreId: Text = "", Forbidden;
+    /// How many slaves have a copy of a fixed master's log. After a power cut or with an empty store, the master waits
+    /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave, and otherwise 0.
+    expectedSlaves: Text = "", Forbidden;
     /// The periods in which the address of another replica led to a master of this broker group, as `SINCE-UNTIL` in
     /// Unix seconds, separated by commas. The broker ends the connections that it accepted then, unless they are in use.
     pastRedirects: Text = "", Forbidden;
