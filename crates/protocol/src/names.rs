@@ -33,6 +33,8 @@ pub const PROGRESS_TOPIC: &str = "rmq_sys_gantry_progress";
 /// Pointers to the messages of lite topics, with one queue per lite topic. Not accessible to clients.
 pub const LITE_TOPIC: &str = "rmq_sys_gantry_lite";
 /// The journal of MQTT sessions and retained messages. Not accessible to clients.
+/// The group under which a master stores what was deleted or resent in a dead-letter topic.
+pub const DEAD_LETTER_KEEPER: &str = "CID_RMQ_SYS_GANTRY_DEAD_LETTERS";
 pub const MQTT_JOURNAL_TOPIC: &str = "rmq_sys_gantry_mqtt";
 /// Internal topics of Gantry brokers. They are not in the topic table and are invisible to clients.
 pub const HIDDEN_TOPICS: [&str; 4] = [METADATA_TOPIC, PROGRESS_TOPIC, LITE_TOPIC, MQTT_JOURNAL_TOPIC];

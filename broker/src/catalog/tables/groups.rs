@@ -190,6 +190,10 @@ pub fn check_name(name: &str) -> Result<(), String> {
     if name.len() > names::MAX_GROUP {
         return Err(format!("the specified group is longer than group max length {}", names::MAX_GROUP));
     }
+    // Its offsets delete dead letters, which a consumer's permissions do not allow.
+    if name == names::DEAD_LETTER_KEEPER {
+        return Err(format!("the specified group[{name}] is reserved for brokers; choose another name"));
+    }
     Ok(())
 }
 

@@ -166,6 +166,15 @@ fn deleted_dead_letters_go_at_once_and_resent_ones_expire_once_they_are_read() {
 }
 
 #[test]
+fn no_client_can_use_the_group_whose_offsets_delete_dead_letters() {
+    let dir = tempfile::tempdir().unwrap();
+    let fixture = Fixture::open(dir.path(), MemoryDisk::new(64 << 20));
+    let is_usable = |group: &str| fixture.broker.group_or_create(group).unwrap().is_some();
+
+    assert_eq!(["G", KEEPER].map(is_usable), [true, false]);
+}
+
+#[test]
 fn a_topic_that_is_created_again_gets_no_copies_of_the_old_one() {
     let dir = tempfile::tempdir().unwrap();
     let fixture = Fixture::open(dir.path(), MemoryDisk::new(64 << 20));

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use archive::pack::Records;
 use protocol::message::{self, Decoded, Record};
-use protocol::names::{DLQ_PREFIX, PROGRESS_TOPIC};
+use protocol::names::{DEAD_LETTER_KEEPER, DLQ_PREFIX, PROGRESS_TOPIC};
 use protocol::properties::{self, names};
 use store::index::keys;
 use store::{Entry, KeySearch, Queue, Store};
@@ -30,7 +30,7 @@ use crate::log::cursor::{each_entry, with_record};
 /// The queue of [`PROGRESS_TOPIC`] that has the copies.
 pub const QUEUE: u32 = 9;
 /// The group under which a master stores what was deleted or resent in a dead-letter topic.
-pub const KEEPER: &str = "CID_RMQ_SYS_GANTRY_DEAD_LETTERS";
+pub const KEEPER: &str = DEAD_LETTER_KEEPER;
 /// Maximum size of the keys of a copy. With them, the copy of the largest message is still a valid record.
 const MAX_KEY_BYTES: usize = 8 << 10;
 /// One read ends with the dead letter that takes it past this size or this number.
