@@ -106,6 +106,23 @@ pub fn mark_resent(catalog: &Catalog, letter: &Letter) {
     });
 }
 
+/// Forgets the marks past the end of their queues, which would make the next dead letters count as resent. Returns the
+/// number of topics that had any.
+pub fn clamp_marks(catalog: &Catalog) -> usize {
+    let subscriptions = &catalog.offsets.subscriptions;
+    let mut topics = Vec::new();
+    subscriptions.visit_group(KEEPER, |topic, _| topics.push(topic.to_owned()));
+
+    let mut clamped = 0;
+    for topic in &topics {
+        let queues = catalog.store.queues_of(topic);
+        let end_of_queue =
+            |id: u32| queues.iter().find(|queue| queue.id == id).map_or(0, |queue| queue.next());
+        subscriptions.edit_resent(KEEPER, topic, |marks| clamped += usize::from(marks.clamp(end_of_queue)));
+    }
+    clamped
+}
+
 /// Returns whether [`mark_resent`] has recorded a dead letter.
 pub fn is_resent(catalog: &Catalog, letter: &Letter) -> bool {
     let stored = catalog.offsets.subscriptions.get(KEEPER, &letter.topic);

@@ -12,7 +12,7 @@ use tracing::warn;
 use super::RoleContext;
 use crate::base::offsets::Queues;
 use crate::catalog::tables::topics::read_write_topic;
-use crate::messaging::mqtt;
+use crate::messaging::{dead_letters, mqtt};
 
 /// Recreates missing topics and clamps consumer offsets to the ends of their queues. If the log may have lost its end,
 /// running consumers continue from the stored offsets, and MQTT sessions from that end. Blocks on disk I/O.
@@ -28,7 +28,8 @@ pub fn reconcile_with_log(context: &RoleContext) -> io::Result<()> {
 
     let is_in_doubt = context.may_lack_tail.swap(false, Ordering::SeqCst) || is_lossy_election(context);
     let follows_log = context.failover.is_some() && context.role.link().applied.is_current() && !is_in_doubt;
-    let clamped = clamp_offsets(context, if follows_log { Suspects::Unlogged } else { Suspects::All });
+    let suspects = if follows_log { Suspects::Unlogged } else { Suspects::All };
+    let clamped = clamp_offsets(context, suspects) + dead_letters::clamp_marks(context);
 
     // The stored offsets lag behind running consumers, so these can be past the end of the log even if none was clamped.
     let may_lack_tail = is_in_doubt || clamped > 0;

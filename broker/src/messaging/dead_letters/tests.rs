@@ -166,6 +166,25 @@ fn deleted_dead_letters_go_at_once_and_resent_ones_expire_once_they_are_read() {
 }
 
 #[test]
+fn the_marks_of_dead_letters_that_the_log_has_lost_do_not_pass_to_new_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let fixture = Fixture::open(dir.path(), MemoryDisk::new(64 << 20));
+    let broker = &fixture.broker;
+    let resent = fixture.put_letter(b"resent");
+    broker.offsets.subscriptions.edit_resent(KEEPER, TOPIC, |marks| {
+        [0, 1, 3].into_iter().for_each(|offset| marks.insert(0, offset));
+    });
+
+    assert_eq!([clamp_marks(broker), clamp_marks(broker)], [1, 0]);
+    let new = [b"a", b"b", b"c"].map(|body| fixture.put_letter(body));
+    assert!(is_resent(broker, &resent));
+    assert!(!new.iter().any(|letter| is_resent(broker, letter)));
+
+    assert!(fixture.expire());
+    assert_eq!(fixture.listed(), new);
+}
+
+#[test]
 fn no_client_can_use_the_group_whose_offsets_delete_dead_letters() {
     let dir = tempfile::tempdir().unwrap();
     let fixture = Fixture::open(dir.path(), MemoryDisk::new(64 << 20));

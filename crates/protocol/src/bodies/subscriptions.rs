@@ -104,6 +104,18 @@ impl ResentLetters {
         self.0.truncate(MAX_RESENT_RANGES);
     }
 
+    /// Forgets the dead letters from the end of each queue on. Returns whether there were any.
+    pub fn clamp(&mut self, end_of_queue: impl Fn(u32) -> u64) -> bool {
+        let mut was_ahead = false;
+        self.0.retain_mut(|(id, from, to)| {
+            let end = end_of_queue(*id);
+            was_ahead |= *to > end;
+            *to = end.min(*to);
+            *from < *to
+        });
+        was_ahead
+    }
+
     /// Forgets the ranges of a queue that end before an offset.
     pub fn remove_before(&mut self, queue: u32, offset: u64) {
         self.0.retain(|(id, _, to)| *id != queue || *to > offset);
