@@ -5,7 +5,7 @@
 //! a queue thus stay consecutive, and its bounds give its count. With an archive, nothing new is copied, because the
 //! archive keeps the dead letters.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
@@ -31,7 +31,7 @@ const MAX_DISK_FRACTION: u64 = 4;
 pub enum Carry {
     /// The copies are appended, but not durable yet.
     Done,
-    /// They are too many, or cannot be read or written. This consumer group has the most.
+    /// Those of this consumer group cannot be read or written, or they are too many and this group has the most.
     Blocked { group: String },
 }
 
@@ -51,23 +51,18 @@ pub fn carry(catalog: &Catalog, generation: RoleGeneration, end: u64) -> io::Res
     let store = &catalog.store;
     let queues = carried_queues(catalog);
     for queue in &queues {
-        skip_missing(catalog, queue)?;
+        if let Err(e) = skip_missing(catalog, queue) {
+            return Ok(blocked_by(queue, &e));
+        }
     }
 
     let sizes = kept_bytes(catalog, end)?;
     let largest = sizes.iter().max_by_key(|(_, bytes)| *bytes).map(|(queue, _)| group_of(queue).to_owned());
-    let blocked = Carry::Blocked { group: largest.unwrap_or_default() };
     if sizes.iter().map(|(_, bytes)| bytes).sum::<u64>() > store.space()?.total / MAX_DISK_FRACTION {
-        return Ok(blocked);
+        return Ok(Carry::Blocked { group: largest.unwrap_or_default() });
     }
 
-    match copy_all(catalog, generation, &queues, end) {
-        Ok(()) => Ok(Carry::Done),
-        Err(e) => {
-            warn!("dead letters are not copied forward, retrying: {e}");
-            Ok(blocked)
-        }
-    }
+    copy_all(catalog, generation, &queues, end)
 }
 
 /// Returns the first offset of a queue that must be kept, if its messages begin at `first`. A resent dead letter is kept
@@ -144,6 +139,12 @@ fn group_of(queue: &Queue) -> &str {
     &queue.topic[DLQ_PREFIX.len()..]
 }
 
+/// Names the group whose dead letters failed, because the remedy deletes those of the named group.
+fn blocked_by(queue: &Queue, cause: &io::Error) -> Carry {
+    warn!(topic = &*queue.topic, "dead letters are not copied forward, retrying: {cause}");
+    Carry::Blocked { group: group_of(queue).to_owned() }
+}
+
 /// Raises the floor past the dead letters that were deleted without a copy, so that readers need not search for them.
 fn skip_missing(catalog: &Catalog, queue: &Queue) -> io::Result<()> {
     let on_disk = queue.bounds().0;
@@ -197,32 +198,41 @@ fn copy_all(
     generation: RoleGeneration,
     queues: &[Arc<Queue>],
     end: u64,
-) -> io::Result<()> {
+) -> io::Result<Carry> {
     let store = &catalog.store;
     if let Some(copies) = carried::copies(store) {
         // The others are not read, so that deleting a topic's dead letters also gets past a damaged copy.
         let with_copies =
             all_queues(store).into_iter().filter(|it| carried::floor(catalog, it) < it.bounds().0);
-        let tags_codes: HashSet<i64> = with_copies.map(|it| properties::tags_code(Some(&it.topic))).collect();
+        let by_tags_code: HashMap<i64, Arc<Queue>> =
+            with_copies.map(|it| (properties::tags_code(Some(&it.topic)), it.clone())).collect();
 
-        each_entry(&copies, 0, end, |entry| {
-            if !tags_codes.contains(&entry.tags_code) {
+        let mut current: Option<Arc<Queue>> = None;
+        let copied = each_entry(&copies, 0, end, |entry| {
+            current = by_tags_code.get(&entry.tags_code).cloned();
+            if current.is_none() {
                 return Ok(());
             }
             let letter = carried::read_copy(store, &copies, entry)?;
             letter.map_or(Ok(()), |letter| copy(catalog, generation, &letter, end))
-        })?;
+        });
+        if let Err(e) = copied {
+            return current.map(|queue| blocked_by(&queue, &e)).ok_or(e);
+        }
     }
 
     for queue in queues {
-        each_entry(queue, carried::floor(catalog, queue), end, |entry| {
+        let copied = each_entry(queue, carried::floor(catalog, queue), end, |entry| {
             let mut bytes = Vec::new();
             store.read_entries(&[*entry], true, &mut bytes).map_err(io::Error::other)?;
             let damaged = || io::Error::other(format!("the record at {} is damaged", entry.physical));
             copy(catalog, generation, &Letter::decode(&bytes).ok_or_else(damaged)?, end)
-        })?;
+        });
+        if let Err(e) = copied {
+            return Ok(blocked_by(queue, &e));
+        }
     }
-    Ok(())
+    Ok(Carry::Done)
 }
 
 /// Appends a copy of a dead letter, unless it is not kept or has one from the physical offset `end` on.
