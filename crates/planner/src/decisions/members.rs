@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::scale_in::{Progress, is_held_by_retention};
 use super::{ensure, key_moves};
+use crate::access::users::ADMINISTRATOR;
 use crate::decisions::outcome::Outcome;
 use crate::desired::Desired;
 use crate::labels::ROLE;
@@ -158,7 +159,9 @@ pub(crate) fn copy_exclusive_metadata(desired: &Desired, outcome: &Outcome) -> V
 /// Whether a new group copies metadata from the others. Without their users it would reject every client.
 pub(super) fn inherits(desired: &Desired) -> bool {
     let spec = desired.spec();
-    spec.brokers.topic_inheritance != TopicInheritance::None || spec.acl.super_user_secret_ref.is_some()
+    let can_have_users = spec.acl.super_user_secret_ref.is_some() || desired.has_user(ADMINISTRATOR);
+
+    spec.brokers.topic_inheritance != TopicInheritance::None || can_have_users
 }
 
 pub(crate) fn copy_metadata(desired: &Desired, members: &ObservedMembers, outcome: &Outcome) -> Vec<Step> {

@@ -53,6 +53,25 @@ fn no_application_user_appears_in_an_old_version_or_beside_a_named_super_user() 
 }
 
 #[test]
+fn new_broker_group_gets_the_stored_users_even_if_it_inherits_no_topics() {
+    let with_groups = |groups: u32| {
+        let text = format!(
+            "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+             spec: {{ version: 1.0.0, nameServers: {{ replicas: 1 }}, brokers: {{ groups: {groups}, replicasPerGroup: 2, \
+             replication: {{ mode: Async }}, topicInheritance: None, storage: {{ size: 4Gi }} }} }}"
+        );
+        manifest::load(&text).unwrap()
+    };
+    let mut world = World::new(with_groups(1), false);
+    settle(&mut world);
+
+    world.manifest = with_groups(2);
+    settle(&mut world);
+
+    assert!(world.history.contains(&"CopyMetadata [0] 1".to_owned()), "{:?}", world.history);
+}
+
+#[test]
 fn only_a_changed_password_is_delivered_and_the_cluster_is_not_ready_until_then() {
     let mut world = closed("1.0.0", GENERATED);
     let before = world.access().unwrap();
