@@ -19,22 +19,33 @@ pub fn secret_name(cluster: &Value) -> Option<String> {
     Some(ADMINISTRATOR.secret(cluster["metadata"]["name"].as_str().filter(|_| is_generated)?))
 }
 
-/// Signs as the generated administrator, unless the command has its own user. If the Secret cannot be read, the command
-/// says so and continues without a user, because name servers need none.
+/// Adds the generated administrator and the members' certificate, unless the command has its own user or TLS settings.
 pub async fn log_in(kubernetes: &Kubernetes, name: &str, cluster: &Value, options: &mut ClientOptions) {
-    let Some(secret) = secret_name(cluster).filter(|_| options.signer.get().is_none()) else { return };
-
-    let password = match read(kubernetes, name, &secret).await {
-        Ok(found) => found.and_then(|mut found| found.data.remove(PASSWORD)),
-        Err(error) => return output::note(&describe_error(&secret, &kubernetes.namespace, &error)),
+    let user = match secret_name(cluster).filter(|_| options.signer.get().is_none()) {
+        Some(secret) => read_user(kubernetes, name, &secret).await,
+        None => None,
     };
-    let Some(password) = password else { return };
-    let user = Credentials::new(ADMINISTRATOR.name, password.trim());
 
-    // Controllers accept only the members' certificate. Most commands do not call them, so it is optional.
+    // Controllers accept only the members' certificate, whoever signs the request.
+    let has_controllers = cluster["status"]["controllers"].is_object();
+    if user.is_none() && !has_controllers {
+        return;
+    }
+
+    // Most commands do not call controllers, so the certificate is optional.
     let names = Names { cluster: name.to_owned(), namespace: String::new(), domain: String::new() };
     let access = read(kubernetes, name, &names.access_secret()).await.ok().flatten().unwrap_or_default();
-    credentials::fill(options, Some(user), Caller::from_secret(&access).options().tls);
+    credentials::fill(options, user, Caller::from_secret(&access).options().tls);
+}
+
+/// Returns the generated administrator. If its Secret cannot be read, the command says so and continues without a user,
+/// because name servers need none.
+async fn read_user(kubernetes: &Kubernetes, cluster: &str, secret: &str) -> Option<Credentials> {
+    let found = read(kubernetes, cluster, secret).await;
+    let found = found.map_err(|error| output::note(&describe_error(secret, &kubernetes.namespace, &error)));
+
+    let password = found.ok()??.data.remove(PASSWORD)?;
+    Some(Credentials::new(ADMINISTRATOR.name, password.trim()))
 }
 
 /// Reads a Secret. Another application's Secret of that name counts as missing.
