@@ -52,7 +52,7 @@ pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.end > master.end {
         return Join::Reject {
             why: format!(
-                "this slave's log holds {own_range}, its master's only {master_range}: the slave has {} bytes that the master has lost or never had; keep this store, and restart the master, which then copies them",
+                "this slave's log holds {own_range}, its master's only {master_range}: the slave has {} bytes that the master has lost or never had; keep this store, and restart the master, which then copies them unless it has stored other messages in their place",
                 own.end - master.end
             ),
         };

@@ -17,7 +17,7 @@ use protocol::names::TRACE_TOPIC;
 use tokio::time::sleep;
 use tracing::warn;
 
-use self::decide::{Decision, Loss, Situation, awaited_slaves, decide};
+use self::decide::{Decision, KnownLogs, Loss, Situation, awaited_slaves, decide};
 use super::RoleContext;
 use crate::base::clock::blocking;
 use crate::messaging::takeover::position::Position;
@@ -64,7 +64,7 @@ pub async fn recover(context: &RoleContext, health: &Health, is_from_archive: bo
 async fn catch_up(context: &RoleContext, health: &Health, awaited: usize, timeout: Duration) {
     let is_forced = context.config.start_without_repair;
     let mut lacks_tables = is_blank(context);
-    let mut longest_seen = 0;
+    let mut known = KnownLogs::default();
     let mut reported = String::new();
 
     loop {
@@ -72,7 +72,7 @@ async fn catch_up(context: &RoleContext, health: &Health, awaited: usize, timeou
         let connections = Connections::new(context.client_options());
         let slaves = slaves::ask(context, &connections, timeout).await;
         let logs = Vec::from_iter(slaves.iter().map(|slave| slave.log));
-        longest_seen = longest_seen.max(decide::longest_end(&logs));
+        let longest_seen = known.update(slaves.iter().map(|slave| (slave.id, slave.log)));
 
         let end = context.store.written();
         let obstacle = match decide(Situation { end, lacks_tables, awaited, longest_seen, is_forced }, &logs)

@@ -1,5 +1,7 @@
 //! Decides whether a fixed master may serve, from the logs of the slaves that have responded. No I/O.
 
+use std::collections::BTreeMap;
+
 /// What a master knows about its store when it starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Loss {
@@ -32,6 +34,19 @@ pub(super) enum Fit {
     Unreadable,
 }
 
+/// The log that each slave has reported last, by broker id.
+#[derive(Debug, Default)]
+pub(super) struct KnownLogs(BTreeMap<i64, SlaveLog>);
+
+impl KnownLogs {
+    /// Records responses, and returns the end of the longest log that may have the master's history. A silent slave
+    /// still counts. One that responds counts with its present log, because its store may have been replaced.
+    pub fn update(&mut self, responses: impl IntoIterator<Item = (i64, SlaveLog)>) -> u64 {
+        self.0.extend(responses);
+        self.0.values().filter(|log| log.fit != Fit::Diverged).map(|log| log.end).max().unwrap_or(0)
+    }
+}
+
 /// The master's side of the decision.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Situation {
@@ -41,7 +56,7 @@ pub(super) struct Situation {
     pub lacks_tables: bool,
     /// How many slaves must respond.
     pub awaited: usize,
-    /// The highest [`longest_end`] since the start.
+    /// The result of [`KnownLogs::update`].
     pub longest_seen: u64,
     /// Whether an administrator has given up the slaves that do not respond.
     pub is_forced: bool,
@@ -59,7 +74,7 @@ pub(super) enum Decision {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error(
-        "waiting for a slave, which may have messages that this master has lost: {responded} of {awaited} have responded; start the others"
+        "waiting for a slave, which may have messages that this master has lost: {responded} of {awaited} have responded (expectedSlaves); start the others"
     )]
     Missing { responded: usize, awaited: usize },
     #[error(
@@ -71,7 +86,7 @@ pub(super) enum Obstacle {
     )]
     Unreadable { end: u64 },
     #[error(
-        "a slave's log begins after the end of this master's; give the master an empty store, and it copies the slave's"
+        "a slave's log begins after the end of this master's, so each has messages that the other lacks; save a copy of the outdated store, then replace it, and that broker copies the other's"
     )]
     Gap,
 }
@@ -85,11 +100,6 @@ pub(super) fn awaited_slaves(loss: Loss, expected: Option<usize>, has_replicas: 
         // The master of a new broker group is usually started first.
         Loss::Store => expected.unwrap_or(0),
     }
-}
-
-/// Returns the end of the longest log that may have the master's history.
-pub(super) fn longest_end(slaves: &[SlaveLog]) -> u64 {
-    slaves.iter().filter(|slave| slave.fit != Fit::Diverged).map(|slave| slave.end).max().unwrap_or(0)
 }
 
 pub(super) fn decide(master: Situation, slaves: &[SlaveLog]) -> Decision {
@@ -137,6 +147,17 @@ mod tests {
     }
 
     #[test]
+    fn a_longer_log_counts_until_its_slave_reports_another() {
+        let log = |end, fit| SlaveLog { end, fit };
+        let mut known = KnownLogs::default();
+
+        assert_eq!(known.update([(1, log(300, Fit::Unreadable)), (2, log(200, Fit::Continues))]), 300);
+        assert_eq!(known.update([(2, log(200, Fit::Continues))]), 300, "the first is silent");
+        assert_eq!(known.update([(1, log(300, Fit::Diverged))]), 200);
+        assert_eq!(known.update([(2, log(0, Fit::Continues))]), 0, "its store was replaced");
+    }
+
+    #[test]
     fn a_master_serves_only_when_no_slave_has_more_of_its_history() {
         use Decision::{Copy, Serve, Wait};
         use Fit::{Continues, Diverged, Gap, Unreadable};
@@ -160,7 +181,8 @@ mod tests {
         ];
         for (master, slaves, want) in cases {
             let slaves = Vec::from_iter(slaves.into_iter().map(|(end, fit)| SlaveLog { end, fit }));
-            let longest_seen = master.longest_seen.max(longest_end(&slaves));
+            let longest_seen =
+                master.longest_seen.max(KnownLogs::default().update((1_i64..).zip(slaves.iter().copied())));
             assert_eq!(decide(Situation { longest_seen, ..master }, &slaves), want, "{master:?}, {slaves:?}");
         }
     }

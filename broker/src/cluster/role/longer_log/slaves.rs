@@ -15,6 +15,8 @@ use crate::log::replica::Replica;
 
 /// A slave that has responded.
 pub(super) struct Slave {
+    /// Its broker id.
+    pub id: i64,
     pub client: Client,
     /// Physical offset of the start of its log.
     pub begin: u64,
@@ -23,7 +25,7 @@ pub(super) struct Slave {
 
 /// Returns the registered slaves that respond within `limit`.
 pub(super) async fn ask(replica: &Replica, connections: &Connections, limit: Duration) -> Vec<Slave> {
-    let ask_one = |address: String| async move {
+    let ask_one = |(id, address): (i64, String)| async move {
         let reach = async {
             let client = connections.to(&address).await.ok()?;
             let bounds = replica::log_bounds(&client).await.ok()?;
@@ -32,11 +34,11 @@ pub(super) async fn ask(replica: &Replica, connections: &Connections, limit: Dur
         let (client, bounds) = timeout(limit, reach).await.ok()??;
 
         let fit = compare(replica, &client, bounds).await;
-        Some(Slave { client, begin: bounds.begin, log: SlaveLog { end: bounds.end, fit } })
+        Some(Slave { id, client, begin: bounds.begin, log: SlaveLog { end: bounds.end, fit } })
     };
 
     let addresses = registered(replica, connections, limit).await;
-    join_all(addresses.into_values().map(ask_one)).await.into_iter().flatten().collect()
+    join_all(addresses.into_iter().map(ask_one)).await.into_iter().flatten().collect()
 }
 
 /// Returns the addresses of the slaves by broker id. A name server that has just started may not know them, so all are

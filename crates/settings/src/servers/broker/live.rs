@@ -74,7 +74,8 @@ table! {
     /// Without this setting, any store of this broker is accepted, and so is an empty one.
     expectedStoreId: Text = "", Forbidden;
     /// How many slaves have a copy of a fixed master's log. After a power cut or with an empty store, the master waits
-    /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave, and otherwise 0.
+    /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave or an archive, and
+    /// otherwise 0.
     expectedSlaves: Text = "", Forbidden;
     /// The periods in which the address of another replica led to a master of this broker group, as `SINCE-UNTIL` in
     /// Unix seconds, separated by commas. The broker ends the connections that it accepted then, unless they are in use.
