@@ -1,5 +1,5 @@
-# Two masters without slaves, and two name servers. Every acknowledged message is on disk. Messages are retained
-# for a week or until the disk is 80 percent full.
+# Two masters without slaves, and two name servers. Every acknowledged message is on disk. Consumed messages are
+# retained for a week, or until the disk is nearly 80 percent full. A lost disk loses its messages.
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:

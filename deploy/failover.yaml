@@ -1,5 +1,5 @@
-# Two groups of three brokers, and three controllers that replace a failed master. An acknowledged message survives the
-# loss of any one member, because all in-sync members (at least two) store it and only they can be elected.
+# The default layout: two groups of three brokers, and three controllers that replace a failed master. An acknowledged message survives
+# the loss of any one member, because all in-sync members (at least two) store it and only they can be elected.
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:

@@ -1,7 +1,7 @@
 # Serves clients both inside and outside Kubernetes. Internal clients connect to <cluster>-namesrv-0.<namespace>.svc:9876 and
 # get routes with Service addresses. External clients connect to the name servers' node ports, which are listed in
 # status.endpoints.byListener.external, and get routes with a port on each broker's node.
-# Before you use it outside a trusted network, add TLS and access control as in security/secured.yaml.
+# All clients need credentials, and external ones also need TLS. The Secret in-and-out-app has the user and ca.crt.
 apiVersion: gantry.rs/v1
 kind: RocketMQCluster
 metadata:

@@ -1,4 +1,4 @@
-# Requires TLS and authentication. Certificates are issued and renewed automatically. You provide the super user:
+# Unlike the default, requires TLS inside Kubernetes too, and generates no users. You provide the super user:
 #
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
 #   kubectl create secret generic admin --from-file=admin && kubectl apply -f secured.yaml

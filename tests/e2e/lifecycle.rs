@@ -94,8 +94,7 @@ fn create_topic_as_documented(namespace: &str) -> String {
     let manual = include_str!("../../docs/deploy/kubernetes.md");
     let (_, rest) = manual.split_once("\nkubectl gantry topic create ").expect("the manual creates a topic");
     let words = rest.lines().next().unwrap_or_default();
-    let command =
-        format!("topic create {words}").replace("orders", "by-hand").replace("two-slaves-async", "life");
+    let command = format!("topic create {words}").replace("orders", "by-hand").replace("shop", "life");
     let created = gantry(namespace, &command.split_whitespace().collect::<Vec<_>>());
     assert!(created.status.success(), "{}", words_of(&created));
     words_of(&created)

@@ -445,8 +445,8 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "ConsumerLag",
-        "A consumer group has not consumed messages that are more than five minutes old. Retention deletes messages whether or \
-         not they were consumed.",
+        "A consumer group has not consumed messages that are more than five minutes old. They stay until it has, and can \
+         fill the disk.",
         "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, \
          start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked \
          handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages \
@@ -1007,7 +1007,7 @@ pub const MANUAL: &[Reason] = &[
         "StoragePressure",
         "In `Degraded`, a broker's disk has reached `brokers.storage.diskFullPercent`. In `Available`, a master's \
          disk is 5 points fuller, and it rejects sends. As a broker's warning, the reason means that it has deleted \
-         its oldest messages early to free space.",
+         its oldest messages early to free space, as `whenFull: DeleteOldest` allows.",
         "Raise `brokers.storage.size`, let lagging consumer groups catch up, or shorten the retention \
          (`brokers.storage.fileReservedTime`). Producers need no restart.",
     ),
@@ -1056,7 +1056,7 @@ pub const MANUAL: &[Reason] = &[
         "TransactionsUndecided",
         "Producers have not committed or rolled back transactions for ten minutes. Most often no producer of the \
          producer group is connected, or the connected ones report the state as unknown. The transactions stay open \
-         until somebody decides, unless `transactionCheckMax` is set.",
+         until they are committed or rolled back, unless `transactionCheckMax` is set.",
         "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer \
          group, or repair its database; `gantry transaction check ID` asks it at once. If no producer can answer, \
          look the transaction up yourself, and run `gantry transaction commit ID` or `gantry transaction rollback ID`.",
