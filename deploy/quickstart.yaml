@@ -13,7 +13,6 @@ spec:
     replicasPerGroup: 1
     autoCreateTopics: true
     replication: { mode: Async }
-    flush: { mode: Async }
     storage: { size: 20Gi }
   proxy: { enabled: true, replicas: 1 }
   gateway: { enabled: true, replicas: 1 }

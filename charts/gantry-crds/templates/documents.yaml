@@ -84,7 +84,7 @@ spec:
                 - Mixed
                 type: string
               ordered:
-                description: "Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default: unchanged, and `true` for a new topic of type `FIFO` or `Lite`."
+                description: "Whether the topic has a fixed queue list, which keeps the order of each key through scaling and outages. Default: it gets one if its type is `FIFO` or `Lite`, or when clients use it in order."
                 type: boolean
               permission:
                 default: ReadWrite
@@ -568,7 +568,7 @@ spec:
                 type: object
               consumeMode:
                 default: Concurrent
-                description: Whether gRPC consumers receive messages in order.
+                description: Whether gRPC consumers read every topic in order, not only `FIFO` topics.
                 enum:
                 - Concurrent
                 - Orderly

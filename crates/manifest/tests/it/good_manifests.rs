@@ -399,7 +399,7 @@ fn example_manifests_are_valid() {
         ("failover.yaml", 6, FlushMode::Sync),
         ("listeners.yaml", 4, FlushMode::Sync),
         ("production.yaml", 9, FlushMode::Sync),
-        ("quickstart.yaml", 1, FlushMode::Async),
+        ("quickstart.yaml", 1, FlushMode::Sync),
     ];
     let mut found: Vec<String> = std::fs::read_dir(dir)
         .unwrap()

@@ -121,8 +121,8 @@ spec:
                     type: object
                   superUserSecretRef:
                     description: >-
-                      The Secret with `username` and `password` of the super user; required when
-                      enabled. Live.
+                      The Secret with `username` and `password` of the super user. Without it, the
+                      operator generates the Secrets `NAME-admin` and `NAME-app`. Live.
                     properties:
                       name:
                         description: The name of the Secret.
@@ -345,6 +345,9 @@ spec:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       enableControllerMode:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      expectedSlaves:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       expectedStoreId:
@@ -939,7 +942,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
+                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -1794,6 +1797,21 @@ spec:
                         description: Annotations of the Service. Live.
                         maxProperties: 64
                         type: object
+                      tls:
+                        description: TLS settings of the Service's ports.
+                        properties:
+                          mode:
+                            description: >-
+                              Whether clients may or must use TLS. Without it, they must if the Service is
+                              reachable from outside Kubernetes, or if the listener `internal` requires TLS. Live.
+                            enum:
+                            - Disabled
+                            - Permissive
+                            - Required
+                            type: string
+                        required:
+                        - mode
+                        type: object
                       type:
                         description: "The type of the Service. Default: `ClusterIP`. Live."
                         enum:
@@ -2482,6 +2500,21 @@ spec:
                             maximum: 65535
                             minimum: 1
                             type: integer
+                          tls:
+                            description: TLS settings of the port.
+                            properties:
+                              mode:
+                                description: >-
+                                  Whether clients may or must use TLS. Without it, they must if the Service is
+                                  reachable from outside Kubernetes, or if the listener `internal` requires TLS. Live.
+                                enum:
+                                - Disabled
+                                - Permissive
+                                - Required
+                                type: string
+                            required:
+                            - mode
+                            type: object
                           type:
                             description: "The type of the Service, which determines the default of `advertised`. Default: `ClusterIP`. Restart."
                             enum:
@@ -2695,6 +2728,21 @@ spec:
                           type: string
                         description: Annotations of the Service. Live.
                         maxProperties: 64
+                        type: object
+                      tls:
+                        description: TLS settings of the Service's ports.
+                        properties:
+                          mode:
+                            description: >-
+                              Whether clients may or must use TLS. Without it, they must if the Service is
+                              reachable from outside Kubernetes, or if the listener `internal` requires TLS. Live.
+                            enum:
+                            - Disabled
+                            - Permissive
+                            - Required
+                            type: string
+                        required:
+                        - mode
                         type: object
                       type:
                         description: "The type of the Service. Default: `ClusterIP`. Live."
@@ -4195,7 +4243,7 @@ spec:
                     type: array
                   omitted:
                     default: 0
-                    description: The number of entries that did not fit in `ordered`, `placed` and `withoutList`.
+                    description: The number of entries that did not fit in `ordered` and `placed`.
                     format: int32
                     type: integer
                   ordered:
@@ -4246,16 +4294,6 @@ spec:
                           maxLength: 1024
                           type: string
                       type: object
-                    maxItems: 64
-                    type: array
-                  withoutList:
-                    default: []
-                    description: >-
-                      The topics that are ordered or have orderly consumers, but have no fixed queue
-                      list. Scaling can reorder them.
-                    items:
-                      maxLength: 1024
-                      type: string
                     maxItems: 64
                     type: array
                 type: object
@@ -4549,6 +4587,9 @@ spec:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       enableControllerMode:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      expectedSlaves:
                         maxLength: 1024
                         x-kubernetes-int-or-string: true
                       expectedStoreId:
@@ -5075,7 +5116,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of
                     listenPort and brokerIP1 listeners
-                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
+                  rule: "!has(self.config.adminPort) && !has(self.config.adminTokenFile) && !has(self.config.allAckInSyncStateSet) && !has(self.config.archiveDisplace) && !has(self.config.archiveGroups) && !has(self.config.archiveHandover) && !has(self.config.archiveNextGroup) && !has(self.config.archiveOwner) && !has(self.config.archiveRejoin) && !has(self.config.bindAddress) && !has(self.config.brokerClusterName) && !has(self.config.brokerIP1) && !has(self.config.brokerIP2) && !has(self.config.brokerId) && !has(self.config.brokerName) && !has(self.config.brokerPermission) && !has(self.config.brokerRole) && !has(self.config.configRevision) && !has(self.config.controllerAddr) && !has(self.config.enableControllerMode) && !has(self.config.expectedSlaves) && !has(self.config.expectedStoreId) && !has(self.config.flushDiskType) && !has(self.config.haAddress) && !has(self.config.haListenPort) && !has(self.config.haMasterAddress) && !has(self.config.healthPort) && !has(self.config.inSyncReplicas) && !has(self.config.listenPort) && !has(self.config.listeners) && !has(self.config.memberAddress) && !has(self.config.minInSyncReplicas) && !has(self.config.namesrvAddr) && !has(self.config.pastRedirects) && !has(self.config.podIP) && !has(self.config.podName) && !has(self.config.relayedSince) && !has(self.config.secureListenPort) && !has(self.config.storePathCommitLog) && !has(self.config.storePathRootDir)"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -5824,6 +5865,17 @@ spec:
                           type: string
                         maxProperties: 64
                         type: object
+                      tls:
+                        properties:
+                          mode:
+                            enum:
+                            - Disabled
+                            - Permissive
+                            - Required
+                            type: string
+                        required:
+                        - mode
+                        type: object
                       type:
                         enum:
                         - ClusterIP
@@ -6397,6 +6449,17 @@ spec:
                             maximum: 65535
                             minimum: 1
                             type: integer
+                          tls:
+                            properties:
+                              mode:
+                                enum:
+                                - Disabled
+                                - Permissive
+                                - Required
+                                type: string
+                            required:
+                            - mode
+                            type: object
                           type:
                             enum:
                             - ClusterIP
@@ -6591,6 +6654,17 @@ spec:
                           nullable: true
                           type: string
                         maxProperties: 64
+                        type: object
+                      tls:
+                        properties:
+                          mode:
+                            enum:
+                            - Disabled
+                            - Permissive
+                            - Required
+                            type: string
+                        required:
+                        - mode
                         type: object
                       type:
                         enum:
@@ -7814,13 +7888,6 @@ spec:
                           maxLength: 1024
                           type: string
                       type: object
-                    maxItems: 64
-                    type: array
-                  withoutList:
-                    default: []
-                    items:
-                      maxLength: 1024
-                      type: string
                     maxItems: 64
                     type: array
                 type: object
