@@ -180,7 +180,8 @@ fn healthy(cluster: &Cluster) {
     let topics = cluster.json("topic list");
     assert_eq!((topics.len(), &topics[0]["write_queues"]), (1, &8.into()));
     let plan = cluster.run_ok(&format!("plan {FILE} --from {FILE}"));
-    assert_eq!(plan.stdout, "two-slaves-sync: nothing to do\n");
+    let unchanged = "two-slaves-sync: nothing to do\n\nNotes\n  spec.brokers.flush.mode is Async: ";
+    assert!(plan.stdout.starts_with(unchanged) && plan.stdout.lines().count() == 4, "{}", plan.stdout);
     cluster.run_ok(&format!("explain -f {FILE}"));
     has_no_mqtt_state(cluster);
 }

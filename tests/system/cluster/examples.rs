@@ -59,15 +59,15 @@ fn production_example_serves_only_users_with_tls_and_stops_cleanly() {
     let gantry = |verb: &str, variables: &[(&str, &str)]| {
         let mut gantry = Command::new(command::gantry());
         gantry.args([verb, "BenchmarkTest", "-n", &name_server]).envs(variables.iter().copied());
-        // Like a command on another machine, it does not find the credentials through the control socket.
-        gantry.env("TMPDIR", secret.path());
         gantry.env("XDG_CONFIG_HOME", secret.path()).output().expect("gantry starts")
     };
     let sent = gantry("produce", &login);
     assert!(sent.status.success(), "{sent:?}");
     assert_eq!(String::from_utf8_lossy(&gantry("consume", &login).stdout).lines().count(), 1);
     for (variables, remedy) in [(&login[..1], "--user"), (&login[1..], "--ca")] {
-        let output = gantry("produce", variables);
+        // Like a command on another machine, it does not find the credentials through the control socket.
+        let elsewhere = [("TMPDIR", secret.path().to_str().expect("UTF-8"))];
+        let output = gantry("produce", &[variables, &elsewhere].concat());
         assert!(
             !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(remedy),
             "{output:?}"

@@ -355,6 +355,7 @@ fn other_user_in_a_producer_group_cannot_see_or_end_its_transactions() {
         ("tranStateTableOffset", anns.field("queueOffset")),
         ("commitLogOffset", &physical_offset_of(&anns)),
         ("commitOrRollback", "8"),
+        ("commit", "true"),
     ];
     let refused = expect(DENIED, || call_as(&master, &users[1], Code::END_TRANSACTION, &end_request, ""));
     assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");

@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use rustix::process::Signal;
+use testkit::light;
 use testkit::wait::until_within;
 use tests::cluster::Cluster;
 use tests::command::gantry;
@@ -49,7 +50,7 @@ fn migrate(stage: &str, old: &Cluster, new: &Cluster, manifest: &str) -> usize {
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap() + "\n");
         while lines.any(|line| line == "spec:\n") {
             let edit: String = lines.by_ref().take(3).collect();
-            fs::write(&next, manifest.replace("  nameServers:\n", &edit)).unwrap();
+            fs::write(&next, light::manifest(&manifest.replace("  nameServers:\n", &edit))).unwrap();
             fs::rename(&next, &file).unwrap();
             edits.push(edit);
         }

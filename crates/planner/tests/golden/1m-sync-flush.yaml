@@ -788,6 +788,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -801,7 +802,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b4b973adedf8bd11
+    gantry.rs/intent-hash: a533c69af3d03ef8
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1119,6 +1120,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: one-sync
   name: one-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: one-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 7d297270b57e4cb2
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: one-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: one-sync
+  name: one-sync-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: one-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 6bef014115261294
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: one-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: one-sync
+  name: one-sync-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

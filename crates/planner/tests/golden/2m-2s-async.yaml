@@ -1062,6 +1062,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1096,7 +1097,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 99323a7474d76c89
+    gantry.rs/intent-hash: 49a5c517aa0efa95
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1480,6 +1481,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1514,7 +1516,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 00b829ff650d3f37
+    gantry.rs/intent-hash: e99fa491c96970ed
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1832,6 +1834,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-async
   name: two-slaves-async-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 9a4a8bfd97fe802e
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-async
+  name: two-slaves-async-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8b1b9abf415ee924
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-async
+  name: two-slaves-async-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

@@ -1062,6 +1062,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1096,7 +1097,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 34480e9cec90bff1
+    gantry.rs/intent-hash: a764ffc553983d1f
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1480,6 +1481,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1514,7 +1516,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2a879003c27dd6b9
+    gantry.rs/intent-hash: d02fb9a329edbc6d
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1832,6 +1834,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-slaves-sync
   name: two-slaves-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: c7c7a5b7123d9778
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-sync
+  name: two-slaves-sync-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 573d8e17d4d5d1c7
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-slaves-sync
+  name: two-slaves-sync-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

@@ -983,6 +983,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -996,7 +997,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 16a4aa6950312bd7
+    gantry.rs/intent-hash: 0e34d3b33fefc7a7
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1380,6 +1381,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=ASYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1393,7 +1395,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f6dbcebb3557cc28
+    gantry.rs/intent-hash: 6b171e7fce731d02
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1711,6 +1713,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-async
   name: two-async-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 2e19875fcaf6d310
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-async
+  name: two-async-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 09c4dda02902b5d2
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-async
+  name: two-async-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

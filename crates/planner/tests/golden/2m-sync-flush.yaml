@@ -983,6 +983,7 @@ data:
     diskMaxUsedSpaceRatio=70
     diskSpaceCleanForciblyRatio=80
     diskSpaceWarningLevelRatio=85
+    expectedSlaves=0
     fileReservedTime=168
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -996,7 +997,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2837be50890031ea
+    gantry.rs/intent-hash: 2dd11de7f06efa83
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1380,6 +1381,7 @@ data:
     diskMaxUsedSpaceRatio=70
     diskSpaceCleanForciblyRatio=80
     diskSpaceWarningLevelRatio=85
+    expectedSlaves=0
     fileReservedTime=168
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1393,7 +1395,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: aeee66084ada1125
+    gantry.rs/intent-hash: e1d56a01700f0faa
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1711,6 +1713,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: two-sync
   name: two-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: e0dd2f49fb2a2e66
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-sync
+  name: two-sync-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 3c40740db72a93ec
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: two-sync
+  name: two-sync-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

@@ -2462,3 +2462,49 @@ metadata:
     name: failover
     uid: 11111111-2222-3333-4444-555555555555
 type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: b2409743c6db5872
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: failover
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: failover
+  name: failover-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: failover
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: c4a93046cbd2fa28
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: failover
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: failover
+  name: failover-app
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: failover
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

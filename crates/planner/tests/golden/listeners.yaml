@@ -1368,6 +1368,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1402,7 +1403,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3c3dcfc86c5fd9d5
+    gantry.rs/intent-hash: aaf8a0ea9a719b2b
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1786,6 +1787,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -1820,7 +1822,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 3840e3179b72e8be
+    gantry.rs/intent-hash: 640a4514251c0706
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -2138,6 +2140,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: in-and-out
   name: in-and-out-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: in-and-out
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 9d693ac8351b89c7
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: in-and-out
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: in-and-out
+  name: in-and-out-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: in-and-out
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 025fce133f39c525
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: in-and-out
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: in-and-out
+  name: in-and-out-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

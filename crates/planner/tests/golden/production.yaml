@@ -3325,7 +3325,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: ec39ab937f980d07
+    gantry.rs/intent-hash: 4b71604ebd51d976
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: orders
@@ -3404,7 +3404,7 @@ spec:
         severity: warning
     - alert: GantryDeadLetters
       annotations:
-        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the messages."
+        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the messages. `gantry dead-letters delete GROUP` deletes them."
         runbook: docs/troubleshooting.md#deadletters
         runbook_url: docs/troubleshooting.md#deadletters
         summary: >-
@@ -3421,7 +3421,7 @@ spec:
         severity: warning
     - alert: GantryDeletedUnread
       annotations:
-        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used."
+        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and remove `brokers.storage.whenFull: DeleteOldest`. Delete a consumer group that is no longer used."
         runbook: docs/troubleshooting.md#deletedunread
         runbook_url: docs/troubleshooting.md#deletedunread
         summary: >-
@@ -3436,6 +3436,26 @@ spec:
         namespace: default
         rocketmq_cluster: orders
         severity: critical
+    - alert: GantryLogHeld
+      annotations:
+        description: >-
+          The message names the consumer group. Start its consumers. If it does not need
+          these messages, run `gantry group skip GROUP`. If it is unused, run `gantry group
+          delete GROUP`. `gantry disks` shows how much time is left.
+        runbook: docs/troubleshooting.md#logheld
+        runbook_url: docs/troubleshooting.md#logheld
+        summary: >-
+          unread messages stay beyond their retention time and fill the storage (consumer
+          group {{ $labels.group }}, topic {{ $labels.topic }}); see gantry disks, then
+          run the consumers, gantry group skip or gantry group delete
+      expr: >-
+        max by (group, topic)
+        (last_over_time(gantry_broker_log_held{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+"}[5m])) > 0
+      for: 0s
+      labels:
+        namespace: default
+        rocketmq_cluster: orders
+        severity: warning
     - alert: GantryConsumerLag
       annotations:
         description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."
@@ -3469,7 +3489,7 @@ spec:
         severity: critical
     - alert: GantryTransactionsUndecided
       annotations:
-        description: "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer group: it gets a status check within 30 s. Messages that the broker has stopped checking are kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and are not delivered."
+        description: "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer group, or repair its database; `gantry transaction check ID` asks it at once. If no producer can answer, look the transaction up yourself, and run `gantry transaction commit ID` or `gantry transaction rollback ID`."
         runbook: docs/troubleshooting.md#transactionsundecided
         runbook_url: docs/troubleshooting.md#transactionsundecided
         summary: >-
@@ -3620,7 +3640,7 @@ spec:
         runbook_url: docs/troubleshooting.md#brokerfault
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
       expr: >-
-        gantry_broker_attention{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
+        gantry_broker_attention{namespace="default",pod=~"orders-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogHeld|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         namespace: default

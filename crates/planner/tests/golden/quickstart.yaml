@@ -873,8 +873,9 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
-    flushDiskType=ASYNC_FLUSH
+    flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
     haCatchUpBytesPerSecond=0
     haMaxTimeSlaveNotCatchup=15000
@@ -886,7 +887,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 42947a6e90e418a9
+    gantry.rs/intent-hash: 434d36c6f7c8dc63
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1704,32 +1705,8 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "2048976000"
-    gantry.rs/intent-hash: c5245e3f3bbb3731
-  labels:
-    app.kubernetes.io/component: cluster
-    app.kubernetes.io/instance: quickstart
-    app.kubernetes.io/managed-by: gantry-operator
-    app.kubernetes.io/name: gantry
-    app.kubernetes.io/version: "1.0.0"
-    gantry.rs/cluster: quickstart
-  name: quickstart-members-ca
-  namespace: default
-  ownerReferences:
-  - apiVersion: gantry.rs/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: RocketMQCluster
-    name: quickstart
-    uid: 11111111-2222-3333-4444-555555555555
-type: Opaque
----
-apiVersion: v1
-kind: Secret
-metadata:
-  annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.quickstart-broker-hl.default.svc.cluster.local\",\"*.quickstart-controller-hl.default.svc.cluster.local\",\"*.quickstart-namesrv-hl.default.svc.cluster.local\",\"10.96.1.229\",\"10.96.174.136\",\"10.96.187.160\",\"10.96.214.53\",\"10.96.5.186\",\"127.0.0.1\",\"localhost\",\"quickstart-gateway\",\"quickstart-gateway.default\",\"quickstart-gateway.default.svc\",\"quickstart-gateway.default.svc.cluster.local\",\"quickstart-namesrv\",\"quickstart-namesrv-0\",\"quickstart-namesrv-0.default\",\"quickstart-namesrv-0.default.svc\",\"quickstart-namesrv-0.default.svc.cluster.local\",\"quickstart-namesrv.default\",\"quickstart-namesrv.default.svc\",\"quickstart-namesrv.default.svc.cluster.local\",\"quickstart-proxy\",\"quickstart-proxy.default\",\"quickstart-proxy.default.svc\",\"quickstart-proxy.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 3671f02d04d6ead5
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.quickstart-broker-hl.default.svc.cluster.local\",\"*.quickstart-controller-hl.default.svc.cluster.local\",\"*.quickstart-namesrv-hl.default.svc.cluster.local\",\"10.96.1.229\",\"10.96.174.136\",\"10.96.187.160\",\"10.96.214.53\",\"10.96.5.186\",\"127.0.0.1\",\"localhost\",\"quickstart-gateway\",\"quickstart-gateway.default\",\"quickstart-gateway.default.svc\",\"quickstart-gateway.default.svc.cluster.local\",\"quickstart-namesrv\",\"quickstart-namesrv-0\",\"quickstart-namesrv-0.default\",\"quickstart-namesrv-0.default.svc\",\"quickstart-namesrv-0.default.svc.cluster.local\",\"quickstart-namesrv.default\",\"quickstart-namesrv.default.svc\",\"quickstart-namesrv.default.svc.cluster.local\",\"quickstart-proxy\",\"quickstart-proxy.default\",\"quickstart-proxy.default.svc\",\"quickstart-proxy.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 1a1ffe403e6ea8e8
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart

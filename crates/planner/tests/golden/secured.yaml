@@ -956,6 +956,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -990,7 +991,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d804b7ca4655babe
+    gantry.rs/intent-hash: b360c1621defba0e
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:

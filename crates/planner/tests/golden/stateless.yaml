@@ -977,6 +977,7 @@ data:
     diskMaxUsedSpaceRatio=75
     diskSpaceCleanForciblyRatio=85
     diskSpaceWarningLevelRatio=90
+    expectedSlaves=0
     fileReservedTime=72
     flushDiskType=SYNC_FLUSH
     flushIntervalCommitLog=500
@@ -990,7 +991,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 725f5dede94baf43
+    gantry.rs/intent-hash: de64c93a8b767643
     gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
     gantry.rs/permission-since: "2030-01-01T00:00:00Z"
   labels:
@@ -1556,6 +1557,7 @@ apiVersion: v1
 data:
   gateway.properties: |
     aclFile=/etc/gantry/access/acl.properties
+    allowPlainPasswords=true
     amqpPort=5672
     amqpTlsPort=5671
     bindAddress=0.0.0.0
@@ -1575,7 +1577,7 @@ immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e4babdf5f6945061
+    gantry.rs/intent-hash: b9e704c62fb789a7
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
@@ -1584,7 +1586,7 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
     gantry.rs/component: gateway
-  name: mq-gateway-e9efab43
+  name: mq-gateway-b43482ec
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1
@@ -1674,7 +1676,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: e362bac8c01737cb
+    gantry.rs/intent-hash: 0441c5b5219c1c04
   labels:
     app.kubernetes.io/component: gateway
     app.kubernetes.io/instance: mq
@@ -1707,7 +1709,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 58c670765072cdab
+        gantry.rs/template-hash: 90cd42c4e831f3fb
       labels:
         app.kubernetes.io/component: gateway
         app.kubernetes.io/instance: mq
@@ -1837,7 +1839,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: mq-gateway-e9efab43
+          name: mq-gateway-b43482ec
         name: static
       - name: gantry-access
         secret:
@@ -2098,7 +2100,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2e63256cb457abeb
+    gantry.rs/intent-hash: b1604afcbf01970d
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2177,7 +2179,7 @@ spec:
         severity: warning
     - alert: GantryDeadLetters
       annotations:
-        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the messages."
+        description: "`gantry dead-letters show GROUP` lists the messages, and `gantry message show ID` shows one in full. The consumers' logs show why they failed. After the fix, `gantry dead-letters resend GROUP --group-only` resends the messages. `gantry dead-letters delete GROUP` deletes them."
         runbook: docs/troubleshooting.md#deadletters
         runbook_url: docs/troubleshooting.md#deadletters
         summary: >-
@@ -2194,7 +2196,7 @@ spec:
         severity: warning
     - alert: GantryDeletedUnread
       annotations:
-        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and consider `brokers.storage.whenFull: RejectSends`. Delete a consumer group that is no longer used."
+        description: "`gantry group describe GROUP` shows how many, by topic. Have the producers send them again, or [restore](operate/backup.md) them. Then raise `brokers.storage.fileReservedTime` or the volume size, and remove `brokers.storage.whenFull: DeleteOldest`. Delete a consumer group that is no longer used."
         runbook: docs/troubleshooting.md#deletedunread
         runbook_url: docs/troubleshooting.md#deletedunread
         summary: >-
@@ -2208,6 +2210,26 @@ spec:
         namespace: default
         rocketmq_cluster: mq
         severity: critical
+    - alert: GantryLogHeld
+      annotations:
+        description: >-
+          The message names the consumer group. Start its consumers. If it does not need
+          these messages, run `gantry group skip GROUP`. If it is unused, run `gantry group
+          delete GROUP`. `gantry disks` shows how much time is left.
+        runbook: docs/troubleshooting.md#logheld
+        runbook_url: docs/troubleshooting.md#logheld
+        summary: >-
+          unread messages stay beyond their retention time and fill the storage (consumer
+          group {{ $labels.group }}, topic {{ $labels.topic }}); see gantry disks, then
+          run the consumers, gantry group skip or gantry group delete
+      expr: >-
+        max by (group, topic)
+        (last_over_time(gantry_broker_log_held{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[5m])) > 0
+      for: 0s
+      labels:
+        namespace: default
+        rocketmq_cluster: mq
+        severity: warning
     - alert: GantryConsumerLag
       annotations:
         description: "`gantry group describe GROUP` shows the lag and the consumer of each queue. If no consumer is connected, start the application. If all queues are behind, add consumers. If one queue is behind, look for a blocked handler in its consumer. With gRPC or POP consumers, also look for a message that keeps failing: it ages while it waits for its retry. Delete an unused consumer group with `gantry group delete GROUP`, and silence the alert for a consumer group or topic that is behind on purpose."
@@ -2241,7 +2263,7 @@ spec:
         severity: critical
     - alert: GantryTransactionsUndecided
       annotations:
-        description: "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer group: it gets a status check within 30 s. Messages that the broker has stopped checking are kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and are not delivered."
+        description: "`gantry transaction list` shows the messages and their producer groups. Start a producer of that producer group, or repair its database; `gantry transaction check ID` asks it at once. If no producer can answer, look the transaction up yourself, and run `gantry transaction commit ID` or `gantry transaction rollback ID`."
         runbook: docs/troubleshooting.md#transactionsundecided
         runbook_url: docs/troubleshooting.md#transactionsundecided
         summary: >-
@@ -2392,7 +2414,7 @@ spec:
         runbook_url: docs/troubleshooting.md#brokerfault
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
       expr: >-
-        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|DeletedUnread|LogHeld|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         namespace: default
@@ -2654,8 +2676,8 @@ apiVersion: v1
 kind: Secret
 metadata:
   annotations:
-    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.mq-broker-hl.default.svc.cluster.local\",\"*.mq-controller-hl.default.svc.cluster.local\",\"*.mq-namesrv-hl.default.svc.cluster.local\",\"10.96.128.66\",\"10.96.15.229\",\"10.96.177.52\",\"10.96.184.179\",\"10.96.195.223\",\"127.0.0.1\",\"203.0.113.223\",\"localhost\",\"mq-gateway\",\"mq-gateway.default\",\"mq-gateway.default.svc\",\"mq-gateway.default.svc.cluster.local\",\"mq-namesrv\",\"mq-namesrv-0\",\"mq-namesrv-0.default\",\"mq-namesrv-0.default.svc\",\"mq-namesrv-0.default.svc.cluster.local\",\"mq-namesrv.default\",\"mq-namesrv.default.svc\",\"mq-namesrv.default.svc.cluster.local\",\"mq-proxy\",\"mq-proxy.default\",\"mq-proxy.default.svc\",\"mq-proxy.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
-    gantry.rs/intent-hash: 1ac62fda3c688dee
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":{\"issuer\":\"\",\"names\":[\"members.gantry.internal\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Required\",\"listeners\":{\"internal\":\"Permissive\"},\"ports\":{\"proxy\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"\",\"names\":[\"*.mq-broker-hl.default.svc.cluster.local\",\"*.mq-controller-hl.default.svc.cluster.local\",\"*.mq-namesrv-hl.default.svc.cluster.local\",\"10.96.128.66\",\"10.96.15.229\",\"10.96.177.52\",\"10.96.184.179\",\"10.96.195.223\",\"127.0.0.1\",\"203.0.113.223\",\"localhost\",\"mq-gateway\",\"mq-gateway.default\",\"mq-gateway.default.svc\",\"mq-gateway.default.svc.cluster.local\",\"mq-namesrv\",\"mq-namesrv-0\",\"mq-namesrv-0.default\",\"mq-namesrv-0.default.svc\",\"mq-namesrv-0.default.svc.cluster.local\",\"mq-namesrv.default\",\"mq-namesrv.default.svc\",\"mq-namesrv.default.svc.cluster.local\",\"mq-proxy\",\"mq-proxy.default\",\"mq-proxy.default.svc\",\"mq-proxy.default.svc.cluster.local\"],\"trusted\":\"\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"2048976000\"},\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 503775aa6fd18b6f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2664,6 +2686,52 @@ metadata:
     app.kubernetes.io/version: "1.0.0"
     gantry.rs/cluster: mq
   name: mq-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: ecb1fb6036abab69
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: mq
+  name: mq-admin
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: d935e756001e060b
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "1.0.0"
+    gantry.rs/cluster: mq
+  name: mq-app
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1

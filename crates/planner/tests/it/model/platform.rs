@@ -11,6 +11,8 @@ use crate::model::kubernetes::World;
 use crate::model::operator::{reconcile, settle};
 
 const SECURED: &str = "tls: {}, acl: { enabled: true, superUserSecretRef: { name: admin } },";
+/// The version of the operator that creates the clusters, whose manifests name none.
+const OPERATOR_VERSION: &str = "0.3.0";
 const NONE: [&str; 0] = [];
 
 fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
@@ -18,12 +20,13 @@ fn manifest(spec: &str, brokers: &str) -> manifest::Validated {
         "apiVersion: gantry.rs/v1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: default }}\n\
          spec: {{ {spec} brokers: {{ storage: {{ size: 10Gi }}, {brokers} }} }}\n"
     );
-    manifest::load(&text).unwrap()
+    let existing = manifest::Existing { version: Some(OPERATOR_VERSION.to_owned()), has_controllers: false };
+    manifest::load(&text).unwrap().for_existing(&existing).unwrap()
 }
 
 fn running(spec: &str, brokers: &str) -> World {
     let mut world = World::new(manifest(spec, brokers), false);
-    world.operator.version = "0.3.0".to_owned();
+    world.operator.version = OPERATOR_VERSION.to_owned();
     let admin = ObservedSecret { version: "1".to_owned(), certificate: Err(String::new()), user: Ok(()) };
     world.secrets.insert("admin".to_owned(), Some(admin));
     settle(&mut world);

@@ -120,6 +120,8 @@ fn converged_cluster_needs_no_writes_including_status() {
             "Progressing=False Idle",
             "Degraded=False AsExpected",
             "Redundant=False AsyncReplication",
+            "Durable=False MayLoseMessages",
+            "Secured=False PartlyOpen",
             "StorageResized=True Matches",
             "ZoneRedundant=False SharedZone",
         ]
