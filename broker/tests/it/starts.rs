@@ -65,11 +65,20 @@ impl Site {
     }
 
     async fn join(&mut self, group: &str, consume_from_where: ConsumeFromWhere) {
+        self.join_as(ConsumeType::ConsumePassively, group, consume_from_where).await;
+    }
+
+    async fn join_as(
+        &mut self,
+        consume_type: ConsumeType,
+        group: &str,
+        consume_from_where: ConsumeFromWhere,
+    ) {
         let subscription =
             SubscriptionData { topic: "T".to_owned(), sub_string: "*".to_owned(), ..Default::default() };
         let consumer = ConsumerData {
             consume_from_where,
-            consume_type: ConsumeType::ConsumePassively,
+            consume_type,
             group_name: group.to_owned(),
             subscription_data_set: vec![subscription],
             ..Default::default()
@@ -174,4 +183,16 @@ async fn a_consumer_with_a_timestamp_chooses_its_start_even_as_the_first_of_a_yo
     let mut site = Site::with_messages_of_age(HOUR_MS).await;
     site.join("timestamp", ConsumeFromTimestamp).await;
     assert_eq!(site.start_offset("timestamp").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lite_pull_consumer_chooses_its_start_on_an_old_topic_whatever_its_heartbeat_says() {
+    let mut site = Site::with_messages_of_age(WEEK_MS).await;
+    site.establish_group();
+
+    site.join_as(ConsumeType::ConsumeActively, "lite", ConsumeFromLastOffset).await;
+    assert_eq!(site.start_offset("lite").await, None);
+
+    site.send("c").await;
+    assert_eq!(site.start_offset("lite").await, None, "it may want the first offset");
 }

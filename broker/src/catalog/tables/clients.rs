@@ -294,6 +294,12 @@ impl Clients {
             .map(|c| c.from_where)
     }
 
+    /// Returns whether a connected group has pull consumers. Java's report `CONSUME_FROM_LAST_OFFSET`, whatever the
+    /// application has set.
+    pub fn hides_start_position(&self, group: &str) -> bool {
+        self.inner.lock().consumers.get(group).is_some_and(|c| c.consume_type == ConsumeType::ConsumeActively)
+    }
+
     /// Returns the model of a connected group.
     pub fn message_model(&self, group: &str) -> Option<MessageModel> {
         self.inner.lock().consumers.get(group).map(|c| c.message_model)

@@ -17,6 +17,8 @@ use crate::server::broker::Broker;
 
 /// How far back Java's client starts with `CONSUME_FROM_TIMESTAMP`, unless the application sets a time.
 const DEFAULT_LOOKBACK_MS: i64 = 30 * 60_000;
+/// How long after its first heartbeat a pull consumer chooses its start itself. Java rebalances at least every 20 s.
+const FIRST_REBALANCE_MS: i64 = 30_000;
 
 /// Returns a group's committed offset. Without one, returns where its start time lies in the queue. Returns
 /// QUERY_NOT_FOUND if only the client knows where it wants to start.
@@ -124,12 +126,19 @@ fn start_offset(
     // A queue that is empty here still has a history, in the archive or on the master.
     let starts_after_history = stored.is_none() && start == now && offset > 0;
     if offset > min || starts_after_history {
-        if stored.is_some() || position.is_some() {
+        let is_position_known = if broker.clients.hides_start_position(group) {
+            stored.is_some_and(|stored| stored.joined_ms < Some(now.time_ms - FIRST_REBALANCE_MS))
+        } else {
+            stored.is_some() || position.is_some()
+        };
+        if is_position_known || start.reads_older {
             return Ok((!start.reads_older).then_some(offset));
         }
-        // Without a heartbeat, the consumer may want the first offset or the last. If the group was declared before some
-        // of the messages, only the first is safe for both.
-        let has_waiting_messages = start != now && offset < max;
+
+        // The consumer may want the first offset or the last. If the group was declared before some of the messages, only
+        // the first is safe for both.
+        let declared_ms = broker.groups.get(group).and_then(|config| config.declared_ms);
+        let has_waiting_messages = declared_ms == Some(start.time_ms) && offset < max;
         return has_waiting_messages.then(|| start_time::offset(broker, queue, StartTime::FIRST)).transpose();
     }
 
