@@ -21,7 +21,6 @@ pub fn update_hold(catalog: &Catalog) {
         Ok(Some(at)) => catalog.store.hold_from(at),
         Ok(None) => {}
         Err(e) => {
-            // Hold everything: no hold exists yet after startup.
             catalog.store.hold_from(0);
             warn!("cannot find the first pending message, retention is paused: {e}");
         }

@@ -240,7 +240,9 @@ impl Process {
         metrics::register(&self.metrics, broker, &broker.connections);
         self.tasks.spawn("access-files", broker.access.clone().watch());
 
-        // Protect scheduled messages before retention can delete any segment.
+        // Protect scheduled messages before retention can delete any segment. Their position is unknown while a
+        // checkpoint is not flushed.
+        broker.store.hold_from(0);
         tokio::task::block_in_place(|| retention::update_hold(broker));
         broker.store.start().map_err(RunError::Start)?;
         broker.store.set_scrub_rate(broker.config.scrub_bytes_per_second);

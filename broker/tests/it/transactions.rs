@@ -100,6 +100,8 @@ async fn an_open_transaction_outlives_its_segment_and_still_ends_by_its_first_of
         ("transactionCheckInterval", "10"),
     ];
     let member = Member::start(dir.path(), &settings).await;
+    // As at a broker's start, which this fixture omits.
+    member.broker.store.hold_from(0);
     member.broker.store.set_retention(RetentionPolicy { reserved_ms: 0, ..RetentionPolicy::default() });
     let mut wire = member.connect().await;
     let paid = half_offsets(&wire.put("T", "paid", HALF).await);
