@@ -173,7 +173,8 @@ fn knows_expected_slaves(desired: &Desired, group: u32) -> bool {
 
 /// Returns how many slaves may have messages that a fixed master has lost. One that has never started has none.
 fn slaves_with_store(desired: &Desired, group: &GroupTopology) -> usize {
-    let slaves = (0..group.replicas).filter(|ordinal| GroupMaster::FIXED.ordinal() != Some(*ordinal));
+    // Not `replicas`, which is 0 while the group is stopped.
+    let slaves = (0..group.addressed).filter(|ordinal| GroupMaster::FIXED.ordinal() != Some(*ordinal));
     // The stores on `emptyDir` volumes are not recorded.
     let is_unrecorded = desired.spec().brokers.storage.kind == StorageType::EmptyDir;
     slaves.filter(|ordinal| is_unrecorded || group.stores.contains_key(ordinal)).count()

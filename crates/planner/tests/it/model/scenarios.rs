@@ -765,6 +765,18 @@ fn a_fixed_master_with_a_replaced_store_expects_its_slave_from_version_1() {
     }
 }
 
+#[test]
+fn a_cluster_with_fixed_masters_of_version_1_stops() {
+    let text = TWO_BY_TWO.replace("0.3.0", "1.0.0");
+    let mut world = settled(&testkit::light::manifest(&text));
+
+    let stopped = text.replace("version: 1.0.0", "stopped: true\n  version: 1.0.0");
+    world.manifest = manifest::load(&testkit::light::manifest(&stopped)).unwrap();
+    settle(&mut world);
+
+    assert_eq!(world.pods.len(), 0);
+}
+
 /// Sets the replace annotation that the blocked step's message suggests.
 fn request_replacement(world: &mut World, pod: &str) {
     let plan = world.live_plan();
