@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::tasks;
-use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole};
+use manifest::cluster::status::{ArchiveGroupStatus, ArchiveRole, ClusterStatus};
 use manifest::documents::Documents;
 use manifest::versions::{CURRENT, is_later};
 use manifest::{Bundle, Role, Validated};
@@ -14,6 +14,7 @@ use members::{Caller, Secret};
 use planner::access::SERVER;
 use planner::access::users::{GeneratedUser, PASSWORD};
 use planner::documents::record_name;
+use serde::Deserialize;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -37,6 +38,8 @@ const DOCUMENTS_TIMEOUT: Duration = Duration::from_secs(60);
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long it waits for gateways that start after the brokers have reported the MQTT home group.
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a cluster that changes to mode `Controller` at its start waits for its brokers to restart.
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A cluster of child processes. Stop it with [`Cluster::stop`]. Dropping it also stops the members, but does not wait
 /// for them.
@@ -55,6 +58,8 @@ pub struct Cluster {
     applied: watch::Receiver<bool>,
     /// Whether the manifest that it was launched with runs gateways.
     has_gateway: bool,
+    /// Whether its brokers start with fixed masters, and then restart in mode `Controller`.
+    starts_migration: bool,
 }
 
 /// Commands for the task that owns the [`Runner`].
@@ -84,6 +89,7 @@ impl Cluster {
         let (calls, calls_rx) = mpsc::channel(1);
         let runner = Runner::start(manifest, options, states.clone(), Arc::clone(&listener), calls.clone())?;
         let (data, access) = (runner.data().to_owned(), runner.access_dir());
+        let starts_migration = runner.starts_migration;
         let (publish, addresses) = watch::channel(runner.addresses());
         let (commands, commands_rx) = watch::channel(Commands::default());
         let (declared, (done, applied)) = (watch::Sender::new(runner.declared()), watch::channel(false));
@@ -110,6 +116,7 @@ impl Cluster {
             documents_task,
             applied,
             has_gateway: manifest.cluster().spec.gateway.enabled && !manifest.cluster().spec.stopped,
+            starts_migration,
         })
     }
 
@@ -121,6 +128,9 @@ impl Cluster {
     pub async fn ready(&self) -> Result<(), MemberFailed> {
         let ready = async {
             self.states.all_ready(None).await;
+            if self.starts_migration && timeout(MIGRATION_TIMEOUT, self.in_sync()).await.is_err() {
+                (self.listener)(Event::Note("the change to mode Controller is not finished yet".to_owned()));
+            }
             if timeout(ARCHIVE_TIMEOUT, self.archive_role()).await == Ok(ArchiveRole::Standby) {
                 return;
             }
@@ -136,6 +146,20 @@ impl Cluster {
         tokio::select! {
             () = ready => Ok(()),
             failed = self.states.first_failure() => Err(failed),
+        }
+    }
+
+    /// Waits until the cluster matches its manifest. Returns `None` if it has stopped.
+    async fn in_sync(&self) -> Option<()> {
+        loop {
+            let (reply, cluster) = oneshot::channel();
+            self.calls.send(ControlRequest::Query { change: None, reply }).await.ok()?;
+            let status = ClusterStatus::deserialize(&cluster.await.ok()?["status"]).ok()?;
+
+            if status.is_in_sync() {
+                return Some(());
+            }
+            sleep(MIN_RECONCILE_INTERVAL).await;
         }
     }
 

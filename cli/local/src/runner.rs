@@ -72,6 +72,8 @@ pub(crate) struct Runner {
     console: Option<Console>,
     /// The error of the last command to the controllers. Commands are retried, but each error is reported only once.
     last_command_error: Option<String>,
+    /// Whether this start changes a cluster with fixed masters to mode `Controller`.
+    pub(crate) starts_migration: bool,
 }
 
 /// A member that was started.

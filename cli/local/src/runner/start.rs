@@ -52,6 +52,9 @@ impl Runner {
         let progress = ProgressReporter::new(&persisted, local_manifest.cluster());
         let previous = persisted.manifest.clone();
         let model = ClusterModel::new(local_manifest, persisted, now()).map_err(rejected)?;
+        let has_controllers = |cluster: &RocketMQCluster| cluster.spec.controllers_in_effect().is_some();
+        let had_fixed_masters = previous.as_ref().is_some_and(|previous| !has_controllers(previous));
+        let starts_migration = had_fixed_masters && has_controllers(model.manifest().cluster());
         changes_since(previous, model.manifest()).into_iter().for_each(|note| listener(Event::Note(note)));
         let layout = HostLayout {
             data: data.path.clone(),
@@ -88,6 +91,7 @@ impl Runner {
             sockets: Vec::new(),
             console: None,
             last_command_error: None,
+            starts_migration,
         };
         if let Err(error) = runner.begin(manifest, &calls) {
             runner.data.remove_if_temporary();

@@ -8,7 +8,7 @@ fn manifest(version: &str) -> String {
     format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ {version} nameServers: {{ replicas: 1 }}, \
-         brokers: {{ groups: 1, autoCreateTopics: true, storage: {{ size: 1Gi }} }} }}\n"
+         brokers: {{ groups: 1, storage: {{ size: 1Gi }} }} }}\n"
     )
 }
 
@@ -26,6 +26,7 @@ fn an_old_directory_gets_the_new_defaults_as_an_edit_and_keeps_its_messages() {
     assert!(
         weaker.contains("spec.brokers.flush.mode is Async") && weaker.contains("spec.acl.enabled is false")
     );
+    assert_eq!(place.gantry(&["topic", "create", "orders"]).0, Some(0));
     place.produce("old", 10);
     assert!(up.stop(Signal::TERM).0.success());
 
