@@ -96,7 +96,10 @@ impl Platform for Cluster<'_> {
     }
 
     fn gantry(&self, arguments: &[&str]) -> Command {
-        tools::command(&self.namespace, arguments)
+        // The namespace may have other clusters. Commands about the whole cluster take its name as an argument.
+        let is_named = arguments.contains(&self.name.as_str());
+        let cluster: &[&str] = if is_named { &[] } else { &["--cluster", &self.name] };
+        tools::command(&self.namespace, &[arguments, cluster].concat())
     }
 
     fn kill_member(&self, member: &str) -> bool {

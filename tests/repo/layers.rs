@@ -103,7 +103,7 @@ const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("mqtt-proto", &["gateway", "tests"]),
     ("axum", &["daemon", "testkit"]),
     ("maud", &["console"]),
-    ("serde-saphyr", &["manifest", "testkit"]),
+    ("serde-saphyr", &["manifest", "testkit", "tests"]),
     ("socket2", &["tls"]),
     ("clap", &["cli", "bench", "broker", "controller", "proxy", "operator", "daemon"]),
     ("mimalloc", &["cli", "namesrv", "broker", "controller", "proxy", "gateway", "operator"]),

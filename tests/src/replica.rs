@@ -81,7 +81,17 @@ pub fn wait_until_equal(replicas: &[Replica]) -> Vec<Log> {
 /// # Panics
 /// When they differ.
 pub fn assert_identical(replicas: &[Replica]) -> u64 {
-    let logs = wait_until_equal(replicas);
-    let others = logs[1..].iter().map(|log| compare(&logs[0], log).unwrap_or_else(|e| panic!("{e}")));
-    others.min().unwrap_or(0)
+    loop {
+        let logs = wait_until_equal(replicas);
+        let compared: std::result::Result<Vec<u64>, _> =
+            logs[1..].iter().map(|log| compare(&logs[0], log)).collect();
+
+        // Retention may delete a segment while it is compared.
+        let has_moved =
+            |(replica, log): (&Replica, &Log)| replica.log().is_ok_and(|now| now.begin > log.begin);
+        match compared {
+            Ok(lengths) => return lengths.into_iter().min().unwrap_or(0),
+            Err(e) => assert!(replicas.iter().zip(&logs).any(has_moved), "{e}"),
+        }
+    }
 }

@@ -26,7 +26,7 @@ pub async fn log_in(kubernetes: &Kubernetes, name: &str, cluster: &Value, option
         None => None,
     };
 
-    // Controllers accept only the members' certificate, whoever signs the request.
+    // Controllers accept only the members' certificate, regardless of the user that signs the request.
     let has_controllers = cluster["status"]["controllers"].is_object();
     if user.is_none() && !has_controllers {
         return;

@@ -193,7 +193,7 @@ fn invalid_edit_is_reported_and_the_cluster_keeps_running() {
         (&manifest(65, 1, ""), "spec.brokers.groups: 65"),
         (&manifest(1, 1, "").replace("1Gi", "512Mi"), "spec.brokers.storage.size: \"512Mi\": cannot shrink"),
         (&manifest(1, 1, "").replace("name: dev", "name: other"), "metadata.name: \"other\": "),
-        (&manifest(1, 1, "").replace("version: 0", "version: 7"), "spec.version: \"7."),
+        (&manifest(1, 1, "").replace("version: 1", "version: 7"), "spec.version: \"7."),
         (&manifest(1, 1, ", remove: [9]"), "spec.brokers.remove: there is no broker group 9"),
     ];
     for (text, expected) in cases {

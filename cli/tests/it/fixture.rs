@@ -11,6 +11,9 @@ use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::{DEADLINE, until};
 
+/// The notes of `gantry up` for the light configuration: one about durability, and one about security.
+pub const LIGHT_NOTES: usize = 2;
+
 pub fn gantry() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_gantry"));
     command.env_remove("NAMESRV_ADDR").stdin(Stdio::null());
@@ -129,6 +132,12 @@ impl Up {
     /// Reads events up to the first of this kind and returns that one.
     pub fn event(&mut self, kind: &str) -> Value {
         self.events_until(kind).pop().unwrap()
+    }
+
+    /// Reads the notes about the weaker values of the light configuration, which come first, and returns the next one.
+    pub fn next_note(&mut self) -> String {
+        let mut notes = std::iter::repeat_with(|| self.event("note")["text"].as_str().unwrap().to_owned());
+        notes.nth(LIGHT_NOTES).unwrap()
     }
 
     /// Reads events up to the first of this kind and returns all of them.

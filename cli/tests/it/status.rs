@@ -30,7 +30,7 @@ impl NameServer {
         );
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.yaml");
-        std::fs::write(&file, &text).unwrap();
+        std::fs::write(&file, testkit::light::manifest(&text)).unwrap();
         let slot = Slot::take();
         let offset = slot.offset;
         let mut up = Command::new(env!("CARGO_BIN_EXE_gantry"))

@@ -44,7 +44,7 @@ fn kubernetes_only_fields_are_ignored_with_a_note() {
     );
     let mut up = Up::start(place.command());
     let note = "ignored here, it only matters on Kubernetes: spec.brokers.scheduling.antiAffinity";
-    assert_eq!(up.event("note")["text"], note);
+    assert_eq!(up.next_note(), note);
     up.event("cluster_ready");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
@@ -71,6 +71,8 @@ fn text_output_lists_members_address_and_first_steps() {
     kill_process(pid(u64::from(process.id())), Signal::TERM).unwrap();
     assert_eq!(process.wait().unwrap().code(), Some(0));
     let address = format!("127.0.0.1:{}", 9876 + place.offset);
+    let notes = Vec::from_iter(read.drain(..crate::fixture::LIGHT_NOTES));
+    assert!(notes.iter().all(|note| note.starts_with("note: spec.")), "{notes:?}");
     assert!(read[0].starts_with(&format!("dev-namesrv-0  ready      name server  {address} ")), "{read:?}");
     assert!(read.remove(3).starts_with("Console: http://127.0.0.1:"), "{read:?}");
     let data = place.data().canonicalize().unwrap();
@@ -79,6 +81,7 @@ fn text_output_lists_members_address_and_first_steps() {
         [
             "".to_owned(),
             format!("Cluster dev is ready. Name server: {address}"),
+            format!("CA certificate for TLS clients: {}/dev-access/ca.crt", data.display()),
             format!("Data and logs: {}", data.display()),
             "".to_owned(),
             "Send a first message and read it back:".to_owned(),

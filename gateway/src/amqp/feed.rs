@@ -100,7 +100,7 @@ impl Message {
     /// Orders a message without a message group with the other such messages of its queue.
     pub fn keep_queue_order(&mut self, broker: &str, queue_id: i32) {
         // No message group can have this separator of properties.
-        self.group.get_or_insert_with(|| hash(&format!("{broker}\u{2}{queue_id}")));
+        self.group.get_or_insert_with(|| hash(format!("{broker}\u{2}{queue_id}")));
     }
 }
 

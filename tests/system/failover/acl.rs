@@ -355,7 +355,6 @@ fn other_user_in_a_producer_group_cannot_see_or_end_its_transactions() {
         ("tranStateTableOffset", anns.field("queueOffset")),
         ("commitLogOffset", &physical_offset_of(&anns)),
         ("commitOrRollback", "8"),
-        ("commit", "true"),
     ];
     let refused = expect(DENIED, || call_as(&master, &users[1], Code::END_TRANSACTION, &end_request, ""));
     assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");
@@ -654,6 +653,7 @@ fn sample<'a>(code: i32, id: &'a str, offset: &'a str) -> (Vec<(&'a str, &'a str
     fields.extend([
         ("tranStateTableOffset", "0"),
         ("commitOrRollback", "8"),
+        ("commit", "true"),
         ("before", "9223372036854775807"),
         ("newId", id),
         ("username", "nobody"),

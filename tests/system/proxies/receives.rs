@@ -103,11 +103,12 @@ async fn a_lite_consumer_gets_messages_of_any_master_and_notifications_at_the_pr
     assert!(matches!(command.unwrap().unwrap().command, Some(Command::NotifyUnsubscribeLiteCommand(_))));
 }
 
-/// Starts masters whose clocks differ by hours. Each has deleted the first messages of T, which now ends with `last`.
+/// Starts masters whose clocks differ by hours. Each has deleted the first messages of T, which another group has read.
 fn start_with_expired_messages() -> Fixture {
     let fixture = Fixture::start_with(|master| {
         master.set_clock(-5 * 86_400);
         master.set(DELETE_OLDEST.0, DELETE_OLDEST.1);
+        master.set("newTopicMillis", "0");
     });
     fixture.create_topic("T", "NORMAL");
     for (master, ahead_s) in [0, -7200, 7200].into_iter().enumerate() {
@@ -116,6 +117,11 @@ fn start_with_expired_messages() -> Fixture {
         fixture.masters[master].set_clock(ahead_s);
         fixture.masters[master].start_and_wait();
         ["old", "last"].iter().for_each(|body| fixture.send(master, "T", body));
+
+        // The topic's first group would start at the first message.
+        let offset =
+            [("consumerGroup", "Established"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "22")];
+        fixture.call(master, RequestCode::UPDATE_CONSUMER_OFFSET, &offset, b"");
     }
     for master in 0..3 {
         until("the first segment is deleted", || {
@@ -133,7 +139,18 @@ async fn a_new_group_gets_all_messages_since_its_first_receive_even_from_a_maste
     let fixture = start_with_expired_messages();
     let consumer = fixture.consumer("c", "G", "T");
     fixture.masters[1].kill();
-    assert_eq!(consumer.receive(0).await.pop().unwrap().body, "last");
+    let send_repeatedly = async {
+        loop {
+            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            fixture.send(0, "T", "new");
+        }
+    };
+    let first =
+        tokio::select! { received = consumer.receive(0) => received, never = send_repeatedly => never };
+    assert!(
+        first.iter().all(|message| !message.body.starts_with('x')),
+        "the group has started at the first message"
+    );
     fixture.proxies[0].kill();
     fixture.masters[1].start_and_wait();
     fixture.wait_until_routed("T");

@@ -75,9 +75,10 @@ mod tests {
 
     #[test]
     fn only_a_group_that_runs_without_a_topic_for_the_retention_time_has_abandoned_it() {
+        type Pass = (Presence, i64);
         const DAY_MS: i64 = 86_400_000;
         let ignoring = (Ignoring, 0);
-        let cases: [(&str, &[(Presence, i64)], bool); 8] = [
+        let cases: [(&str, &[Pass], bool); 8] = [
             ("it runs without the topic", &[ignoring; 4], true),
             ("a jump of the clock counts little", &[ignoring; 3], false),
             ("it is offline", &[(Offline, 0); 9], false),

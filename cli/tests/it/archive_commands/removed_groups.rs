@@ -144,7 +144,7 @@ fn plan_says_that_long_retention_blocks_a_scale_in_or_ends() {
     for (retained, expected) in
         [("Block", "wait until they expire"), ("Drop", "their long retention ends at once")]
     {
-        fs::write(place.path("new.yaml"), on_s3(1, retained)).unwrap();
+        fs::write(place.path("new.yaml"), testkit::light::manifest(&on_s3(1, retained))).unwrap();
         let (_, out, err) = place.run("plan new.yaml --from cluster.yaml -o json");
         assert!(out.contains(expected), "{out}{err}");
         assert_eq!(out.contains("is being removed"), retained == "Drop", "{out}");

@@ -123,7 +123,7 @@ fn console_link_logs_in_a_user_who_may_read_the_password() {
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     let text = crate::fixture::manifest(1).replace("brokers:", "console: { enabled: true }, brokers:");
-    let manifest = manifest::load(&text).unwrap();
+    let manifest = manifest::load(&testkit::light::manifest(&text)).unwrap();
     let observed = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
     let server = ApiServer::start(&json!(manifest.cluster()), &observed);
     std::fs::write(server.dir().join("password"), "open sesame").unwrap();

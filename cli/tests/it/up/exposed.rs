@@ -126,7 +126,7 @@ fn addresses_that_cannot_work_are_reported_with_a_remedy() {
     let mut command = place.command();
     command.args(["--advertise", "mq.example"]);
     let mut up = Up::start(command);
-    assert!(up.event("note")["text"].as_str().unwrap().ends_with("add --bind 0.0.0.0"));
+    assert!(up.next_note().ends_with("add --bind 0.0.0.0"));
     up.stop(Signal::TERM);
 
     // Compose passes an empty value for a variable that is not set.

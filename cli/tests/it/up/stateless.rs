@@ -77,7 +77,7 @@ fn proxy_and_console_move_when_their_ports_are_taken() {
     let default_addresses = [8081, 9875].map(|port| format!("127.0.0.1:{}", port + place.offset));
     let _taken = default_addresses.each_ref().map(TcpListener::bind);
     let mut up = Up::start(place.command());
-    assert!(up.event("note")["text"].as_str().unwrap().starts_with("dev-proxy-0 listens on port "));
+    assert!(up.next_note().starts_with("dev-proxy-0 listens on port "));
     let ready = up.event("cluster_ready");
     assert_ne!(ready["proxy"], default_addresses[0]);
     TcpStream::connect(ready["proxy"].as_str().unwrap()).unwrap();

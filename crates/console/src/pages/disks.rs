@@ -42,7 +42,7 @@ pub async fn list(ctx: &RequestContext) -> Result<Page> {
             (table(&columns, t!("No broker is registered.", "没有已注册的 Broker。"), rows))
             p.more.muted { (t!(
                 "The forecast assumes the rate of the last hour, or of the last five minutes if that is higher. Growth is what is written minus what expires. With whenFull: DeleteOldest, early deletion removes messages before they expire, consumed or not.",
-                "预测按最近一小时与最近五分钟中较高的写入速率计算。增长量为写入量减去过期量。设置 whenFull: DeleteOldest 后，提前删除会删除尚未过期的消息，无论是否已被消费。"
+                "预测按最近一小时与最近五分钟中较高的写入速率计算。增长量为写入量减去过期量。如果清单选择删除最旧的消息，提前删除会删除尚未过期的消息，无论是否已被消费。"
             )) }
         }))
     };

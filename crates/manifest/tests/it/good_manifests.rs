@@ -57,10 +57,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
     let validated = load(SMALLEST).unwrap();
     let spec = &validated.cluster().spec;
     assert_eq!(spec.name_servers, NameServers::default());
-    assert_eq!(
-        spec.logging,
-        Logging { level: LogLevel::Info, format: LogFormat::Json, ..Logging::default() }
-    );
+    assert_eq!(spec.logging, Logging { level: LogLevel::Info, format: LogFormat::Json });
     let mut expected = Brokers::default();
     expected.storage.size = Some("10Gi".to_owned());
     assert_eq!(spec.brokers, expected);
@@ -95,7 +92,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
                 auto_create_consumer_groups: true,
                 config: BTreeMap::new(),
             },
-            logging: Logging { level: LogLevel::Info, format: LogFormat::Json, ..Logging::default() },
+            logging: Logging { level: LogLevel::Info, format: LogFormat::Json },
         }
     );
 }
@@ -133,7 +130,7 @@ fn every_supported_field_reaches_the_effective_manifest() {
                 auto_create_consumer_groups: false,
                 config: map(&[("deleteWhen", "04;16"), ("maxMessageSize", "4096")]),
             },
-            logging: Logging { level: LogLevel::Debug, format: LogFormat::Text, ..Logging::default() },
+            logging: Logging { level: LogLevel::Debug, format: LogFormat::Text },
         }
     );
 }
