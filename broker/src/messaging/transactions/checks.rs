@@ -326,7 +326,8 @@ mod tests {
     /// Returns a broker with half messages of 60,000 bytes, of which a connection buffers only a few, and their
     /// producer's mailbox.
     fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
-        let (broker, mailbox) = (open_with(dir, &[("transactionCheckMax", "15")]), Arc::<Mailbox>::default());
+        let broker = open_with(dir, &[("transactionCheckMax", "15")]);
+        let mailbox = Arc::<Mailbox>::default();
         broker.transactions.begin_generation(&broker, broker.store.role_generation()).unwrap();
         (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
         let addr = "127.0.0.1:1".parse().unwrap();

@@ -44,7 +44,8 @@ impl Surprise {
 /// The gravest such field, with the two patches to choose from. A fixed master for a cluster with
 /// controllers, too: the API server cannot reject that if the manifest omitted the mode.
 pub fn check_omissions(before: &Validated, after: &Validated) -> Result<(), Problems> {
-    let (old, new) = (&before.cluster.spec, &after.cluster.spec);
+    let old = &before.cluster.spec;
+    let new = &after.cluster.spec;
     let mut problems = Problems::default();
 
     if old.controllers_in_effect().is_some() && new.controllers_in_effect().is_none() {
@@ -78,7 +79,8 @@ pub fn check_omissions(before: &Validated, after: &Validated) -> Result<(), Prob
 
 /// Checks that a proxy or gateway with clients outside Kubernetes does not begin to require TLS by omission.
 fn check_ports(before: &Validated, after: &Validated) -> Result<(), Problems> {
-    let (old, new) = (&before.cluster.spec, &after.cluster.spec);
+    let old = &before.cluster.spec;
+    let new = &after.cluster.spec;
     let mut plain = old.frontend_ports();
     plain.retain(|port| port.is_external() && !port.requires_tls(old, before.version()));
 
