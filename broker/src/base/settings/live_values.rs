@@ -90,6 +90,7 @@ config_struct! {
             key::listeners.parsed(LISTENERS, |text| ListenerAddresses::parse(text).ok(), ToString::to_string),
         pub expected_store_id: Option<String> = key::expectedStoreId,
         pub expected_slaves: Option<usize> = key::expectedSlaves.parsed("a number", read_count, print_count),
+        pub expects_other_groups: bool = key::expectsOtherGroups,
         pub past_redirects: Vec<RangeInclusive<u64>> = key::pastRedirects.parsed(PERIODS, read_periods, |periods| {
             Vec::from_iter(periods.iter().map(|period| format!("{}-{}", period.start(), period.end()))).join(",")
         }),

@@ -328,7 +328,7 @@ impl Subscriptions {
     }
 }
 
-/// Since when a new master has not learned the start times of the other broker groups.
+/// Since when a master that is new or cut off has not learned the start times of the other broker groups.
 pub struct Uninformed(AtomicI64);
 
 impl Default for Uninformed {

@@ -32,8 +32,8 @@ const SHORT_INTERVAL: Duration = Duration::from_secs(1);
 const ASK_ALL_FOR: Duration = Duration::from_secs(35);
 /// How long a master that rejected the request is left alone. Java brokers log every rejection.
 const REJECTED_PAUSE: Duration = Duration::from_secs(60);
-/// For how long a new master gives new consumer groups all its messages, while other masters do not respond.
-const MAX_UNINFORMED: Duration = Duration::from_secs(60);
+/// For how long a new master waits for all other masters. Then one suffices, because masters pass on what they have copied.
+const MAX_WAIT: Duration = Duration::from_secs(60);
 /// A stored start time is replaced only by one that is this much earlier. Each copy is early by the time that its
 /// request took, so two masters would otherwise move a start time back without end.
 const TOLERANCE_MS: i64 = 10_000;
@@ -75,7 +75,8 @@ enum Responded {
 /// Copies start times until it is cancelled.
 pub async fn run(catalog: &Catalog, peers: &Peers) {
     let began = Instant::now();
-    catalog.uninformed.set(Some(now_ms()));
+    let mut informed_ms = now_ms();
+    catalog.uninformed.set(Some(informed_ms));
 
     let mut sources = Sources::default();
     let mut ask_all_until = began + ASK_ALL_FOR;
@@ -88,14 +89,19 @@ pub async fn run(catalog: &Catalog, peers: &Peers) {
         }
 
         let reach = if is_waiting || Instant::now() < ask_all_until { Reach::All } else { Reach::NextInTurn };
+        let round_ms = now_ms();
         let responded = round(catalog, peers, &mut sources, reach).await;
         // When it is reachable again, consumers may soon come whose groups have started meanwhile.
         if responded == Responded::Nobody {
             ask_all_until = Instant::now() + ASK_ALL_FOR;
         }
 
-        is_waiting = responded != Responded::All && began.elapsed() < MAX_UNINFORMED;
-        if !is_waiting {
+        is_waiting = responded != Responded::All && began.elapsed() < MAX_WAIT;
+        let is_cut_off = responded == Responded::Nobody && catalog.live.load().expects_other_groups;
+        if is_waiting || is_cut_off {
+            catalog.uninformed.set(Some(informed_ms));
+        } else {
+            informed_ms = round_ms;
             catalog.uninformed.set(None);
         }
 
@@ -135,6 +141,8 @@ async fn round(catalog: &Catalog, peers: &Peers, sources: &mut Sources, reach: R
     let copies = sources.take_turns(reach).map(|source| source.copy(catalog, peers));
     let results = join_all(copies).await;
     match results.iter().flatten().count() {
+        // The name servers forget a broker group that is down.
+        0 if catalog.live.load().expects_other_groups => Responded::Nobody,
         count if count == results.len() => Responded::All,
         0 => Responded::Nobody,
         _ => Responded::Part,
@@ -283,6 +291,29 @@ impl RemoteStart {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Arc;
+
+    use futures::FutureExt;
+    use store::disk::memory::MemoryDisk;
+
+    use crate::testing::broker;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_master_stays_uninformed_while_none_of_the_other_broker_groups_is_registered() {
+        for expects_others in [true, false] {
+            let dir = tempfile::tempdir().unwrap();
+            let settings = [("expectsOtherGroups", &*expects_others.to_string())];
+            let broker = broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &settings);
+
+            // Without name servers, the first round ends at once.
+            assert_eq!(run(&broker, &Peers::new(broker.client_options())).now_or_never(), None);
+            let ended_ms = now_ms();
+            while now_ms() == ended_ms {
+                sleep(Duration::from_millis(1)).await;
+            }
+            assert_eq!(broker.uninformed.new_start_ms() <= ended_ms, expects_others);
+        }
+    }
 
     #[test]
     fn a_start_time_is_copied_by_our_clock_if_it_is_news() {

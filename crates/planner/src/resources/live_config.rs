@@ -154,6 +154,12 @@ fn settings(desired: &Desired, topology: &Topology, group: u32, ordinal: u32) ->
         if GroupMaster::FIXED.ordinal() == Some(ordinal) && knows_expected_slaves(desired, group) {
             put("expectedSlaves", slaves_with_store(desired, group_topology).to_string());
         }
+        // A broker group that has never started knows no consumer groups.
+        let has_others =
+            topology.groups.iter().any(|(index, other)| *index != group && !other.stores.is_empty());
+        if has_others && !is_before_1(&desired.effective.version) {
+            put("expectsOtherGroups", true.to_string());
+        }
         if let Some(periods) = past_redirects(desired, group, group_topology) {
             put(PAST_REDIRECTS, periods);
         }

@@ -77,6 +77,9 @@ table! {
     /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave or an archive, and
     /// otherwise 0.
     expectedSlaves: Text = "", Forbidden;
+    /// Whether the cluster has other broker groups. While none of them responds, a consumer group that seems new may have
+    /// started there, so it gets the messages since the last response.
+    expectsOtherGroups: Flag = false, Forbidden;
     /// The periods in which the address of another replica led to a master of this broker group, as `SINCE-UNTIL` in
     /// Unix seconds, separated by commas. The broker ends the connections that it accepted then, unless they are in use.
     pastRedirects: Text = "", Forbidden;
