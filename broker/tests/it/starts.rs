@@ -99,6 +99,12 @@ impl Site {
         (response.code != ResponseCode::QUERY_NOT_FOUND).then(|| response.field("offset").to_owned())
     }
 
+    async fn max_offset(&mut self) -> String {
+        let response =
+            self.wire.call(RequestCode::GET_MAX_OFFSET, &[("topic", "T"), ("queueId", "0")], b"").await;
+        response.field("offset").to_owned()
+    }
+
     async fn pull(&mut self, group: &str) -> Vec<(i64, String)> {
         let Some(offset) = self.start_offset(group).await else { return Vec::new() };
         self.wire.pull("T", &offset, "*", "0").await.messages()
@@ -195,4 +201,22 @@ async fn a_lite_pull_consumer_chooses_its_start_on_an_old_topic_whatever_its_hea
 
     site.send("c").await;
     assert_eq!(site.start_offset("lite").await, None, "it may want the first offset");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lite_pull_consumer_that_chooses_the_end_gets_the_messages_since_its_start() {
+    let mut site = Site::with_messages_of_age(WEEK_MS).await;
+    site.establish_group();
+    site.join_as(ConsumeType::ConsumeActively, "G", ConsumeFromLastOffset).await;
+    site.send("c").await;
+
+    assert_eq!(site.start_offset("G").await, None);
+    assert_eq!(site.max_offset().await, "2");
+
+    let own = std::mem::replace(&mut site.wire, site.server.connect().await);
+    assert_eq!(site.max_offset().await, "3", "for another client");
+
+    site.wire = own;
+    site.wire.pull("T", "2", "*", "0").await;
+    assert_eq!(site.max_offset().await, "3", "once it reads the queue");
 }

@@ -223,7 +223,9 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
                 start_age_ms,
             )?)
         }
-        RequestCode::GET_MAX_OFFSET => HandlerResult::fields(queue_offset::max(broker, &decode(frame)?)),
+        RequestCode::GET_MAX_OFFSET => {
+            HandlerResult::fields(queue_offset::max_for(broker, peer.id, &decode(frame)?)?)
+        }
         RequestCode::GET_MIN_OFFSET => HandlerResult::fields(queue_offset::min(broker, &decode(frame)?)?),
         RequestCode::SEARCH_OFFSET_BY_TIMESTAMP => {
             HandlerResult::fields(queue_offset::search(broker, &decode(frame)?)?)

@@ -148,6 +148,22 @@ fn start_offset(
     Ok(Some(offset))
 }
 
+/// Returns the offset that a new pull consumer needs if it asks for the end of a queue before it reads there. The end has
+/// moved since its group started, and it would skip the messages in between.
+pub fn end_at_start(broker: &Broker, connection: u64, queue: &Queue) -> Result<Option<u64>, ResponseError> {
+    // Its query for the offset came a moment earlier.
+    let oldest_ms = now_ms() - 2 * FIRST_REBALANCE_MS;
+    let start_if_new = |group: String| {
+        let has_position = broker.offsets.get(&group, &queue.topic, queue.id as i32).is_some()
+            || read_history::reader(broker, &group, queue).is_some();
+        let start = broker.offsets.subscriptions.start(&group, &queue.topic).filter(|_| !has_position)?;
+        (start.time_ms > 0 && start.joined_ms >= Some(oldest_ms)).then_some(start.time_ms)
+    };
+
+    let start_ms = broker.clients.pull_groups_on(connection).into_iter().filter_map(start_if_new).min();
+    start_ms.map(|time_ms| start_time::offset_since(broker, queue, time_ms)).transpose()
+}
+
 fn is_starting_on_slave(broker: &Broker, group: &str) -> bool {
     !broker.role.is_master() && broker.clients.start_position(group).is_some()
 }

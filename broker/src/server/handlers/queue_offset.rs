@@ -5,6 +5,7 @@ use std::sync::Arc;
 use protocol::requests::{OffsetReply, QueueBound, SearchOffset, TimestampReply};
 use store::Queue;
 
+use super::consumer_offset;
 use crate::base::clock::blocking;
 use crate::base::error::ResponseError;
 use crate::log::cursor::first_entry;
@@ -19,6 +20,13 @@ fn find(broker: &Broker, topic: &str, queue_id: i32) -> Option<Arc<Queue>> {
 pub fn max(broker: &Broker, r: &QueueBound<'_>) -> OffsetReply {
     let offset = find(broker, &r.topic, r.queue_id).map_or(0, |q| q.bounds().1) as i64;
     OffsetReply { offset }
+}
+
+/// Like [`max`], except for a new pull consumer; see [`consumer_offset::end_at_start`].
+pub fn max_for(broker: &Broker, connection: u64, r: &QueueBound<'_>) -> Result<OffsetReply, ResponseError> {
+    let queue = find(broker, &r.topic, r.queue_id);
+    let start = queue.map_or(Ok(None), |queue| consumer_offset::end_at_start(broker, connection, &queue))?;
+    Ok(start.map_or_else(|| max(broker, r), |offset| OffsetReply { offset: offset as i64 }))
 }
 
 /// Returns the offset of the first message of a queue.
