@@ -21,6 +21,7 @@ use crate::catalog::tables::offsets::Offsets;
 use crate::catalog::tables::readers::Readers;
 use crate::catalog::tables::request_modes::RequestModes;
 use crate::catalog::tables::stalls::Stalls;
+use crate::catalog::tables::subscribers::Subscribers;
 use crate::catalog::tables::subscriptions::Uninformed;
 use crate::catalog::tables::topics::{self, Topics};
 use crate::catalog::tables::users::Users;
@@ -50,6 +51,8 @@ pub struct Catalog {
     pub stalls: Stalls,
     /// How far pulls have delivered each queue.
     pub readers: Readers,
+    /// The readers that have no consumer group.
+    pub subscribers: Subscribers,
     /// How much of the log its readers still need.
     pub holds: Holds,
     /// Whether this master has yet to learn the start times of the other broker groups.
@@ -100,6 +103,7 @@ impl Catalog {
             locks: QueueLocks::default(),
             stalls: Stalls::default(),
             readers: Readers::default(),
+            subscribers: Subscribers::default(),
             holds: Holds::default(),
             uninformed: Uninformed::default(),
             metadata: MetadataLog::new(store),

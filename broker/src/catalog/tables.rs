@@ -3,7 +3,7 @@
 //! - Persisted: [`topics`], [`groups`], [`offsets`], [`subscriptions`], [`request_modes`], [`users`]; [`usage`] counts what
 //!   each tenant holds of them
 //! - In memory only: [`clients`], [`callers`], [`holds`], [`inquiries`], [`locks`], [`readers`], [`requesters`],
-//!   [`stalls`], and pending offset [`resets`]
+//!   [`stalls`], [`subscribers`], and pending offset [`resets`]
 
 pub mod callers;
 pub mod clients;
@@ -17,6 +17,7 @@ pub mod request_modes;
 pub mod requesters;
 pub mod resets;
 pub mod stalls;
+pub mod subscribers;
 pub mod subscriptions;
 pub mod topics;
 mod unlogged;

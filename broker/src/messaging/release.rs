@@ -19,7 +19,7 @@ use super::mqtt;
 use super::pop_state::checkpoint::snapshot_position;
 use super::pop_state::safe_offset;
 use super::subsystems::Subsystems;
-use super::unread::{self, Abandonment, Unread};
+use super::unread::{self, Unread};
 use crate::catalog::tables::holds::Findings;
 use crate::log::role::Role;
 
@@ -36,7 +36,6 @@ pub struct Passes(Mutex<Memory>);
 #[derive(Default)]
 struct Memory {
     generation: RoleGeneration,
-    abandonment: Abandonment,
     /// The MQTT sessions of other broker groups have read the log before this physical offset.
     remote_end: u64,
     /// The dead letters before this physical offset have durable copies.
@@ -97,7 +96,7 @@ fn release_on_master(
         return Ok(Released::default());
     }
 
-    let mut survey = unread::survey(subsystems, &mut memory.abandonment, now_ms)?;
+    let mut survey = unread::survey(subsystems, now_ms)?;
     survey.awaited.extend(remote_sessions(subsystems, memory, end));
 
     // The snapshot has the acknowledgements that are ahead of a group's offset.

@@ -2,14 +2,12 @@
 //!
 //! | Reader | Its messages stay |
 //! |---|---|
-//! | a consumer group with offsets, a start time or retries; a persistent MQTT session | until it has read them |
-//! | a group that broadcasts or keeps its own offsets, has abandoned the topic, or is deleted | until they expire |
-//! | none yet, because the topic's consumers may not be deployed | until they expire |
+//! | a consumer group with offsets, a start time or retries; a persistent MQTT session; a JMS subscriber | until it has read them |
+//! | the topic's first consumer group, which may not be deployed yet | the same, unless the topic has subscribers |
+//! | a group that broadcasts or keeps its own offsets, or is deleted; any reader of a topic that names a retention | until they expire |
 //!
 //! For a topic that consumers can read from the archive, they stay there, and not on the disk. Dead letters are copied
 //! forward instead; see [`super::dead_letters`].
-
-mod abandonment;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
@@ -29,8 +27,6 @@ use protocol::names::{
 use protocol::reasons::Holder;
 use store::Queue;
 
-pub use self::abandonment::Abandonment;
-use self::abandonment::Presence;
 use super::consumption::backlog;
 use super::pop::revive;
 use super::reads::{archive_retention, cold};
@@ -65,9 +61,8 @@ pub struct Survey {
 }
 
 /// Looks at all readers but the MQTT sessions that another broker group stores. Blocks on disk I/O.
-pub fn survey(subsystems: &Subsystems, abandonment: &mut Abandonment, now_ms: i64) -> io::Result<Survey> {
-    abandonment.begin_pass(now_ms, i64::from(subsystems.live.load().file_reserved_hours) * HOUR_MS);
-    let mut pass = Pass::new(subsystems, abandonment, now_ms);
+pub fn survey(subsystems: &Subsystems, now_ms: i64) -> io::Result<Survey> {
+    let mut pass = Pass::new(subsystems, now_ms);
 
     for (topic, _) in subsystems.store.topics() {
         // Pending records have a hold of their own.
@@ -81,15 +76,35 @@ pub fn survey(subsystems: &Subsystems, abandonment: &mut Abandonment, now_ms: i6
     Ok(pass.survey)
 }
 
-/// For how long messages stay for a group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// Returns whether the messages of a topic stay beyond their retention time, only because no consumer group has come yet.
+pub fn awaits_first_group(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    let name = &topic.topic_name;
+    let has_group = || known_groups(catalog, name, Vec::new()).next().is_some();
+    catalog.store.keeps_unread() && needs_group(catalog, topic) && !has_group()
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Awaited,
-    Former,
+    Group,
+    /// A group whose consumers run without the topic. They may be in a deployment, or misconfigured.
+    Left,
+    /// The JMS subscribers that are furthest behind.
+    Subscribers,
+    /// The group that the topic has yet to get.
+    First,
+    /// A group that was deleted without its offsets.
+    Deleted,
     OwnOffsets,
 }
 
-/// A group that reads a topic by queue offset. For POP, an offset is that of the first message without an acknowledgement.
+impl Kind {
+    /// Returns whether messages stay until they are read, and not only until they expire.
+    fn is_awaited(self) -> bool {
+        !matches!(self, Kind::Deleted | Kind::OwnOffsets)
+    }
+}
+
+/// Reads a topic by queue offset. For POP, an offset is that of the first message without an acknowledgement.
 struct Reader {
     group: String,
     kind: Kind,
@@ -97,6 +112,10 @@ struct Reader {
 }
 
 impl Reader {
+    fn without_group(kind: Kind, offsets: Queues) -> Reader {
+        Reader { group: String::new(), kind, offsets }
+    }
+
     /// Returns the first offset of a queue that the group will get.
     fn position(&self, catalog: &Catalog, queue: &Queue) -> u64 {
         if let Some(committed) =
@@ -106,6 +125,7 @@ impl Reader {
         }
 
         match start_time::find(catalog, &self.group, &queue.topic) {
+            _ if self.kind == Kind::Subscribers => queue.next(),
             // While the search fails or waits for the archive, the whole queue stays.
             Some(start @ StartTime { reads_older: false, time_ms: 1.., .. }) => {
                 start_time::offset(catalog, queue, start).unwrap_or(0)
@@ -118,8 +138,10 @@ impl Reader {
         let group = self.group.clone();
         let topic = topic.to_owned();
         match self.kind {
-            Kind::Awaited => Holder::Group { group, topic },
-            Kind::Former => Holder::FormerGroup { group, topic },
+            Kind::Group => Holder::Group { group, topic },
+            Kind::Left | Kind::Deleted => Holder::FormerGroup { group, topic },
+            Kind::Subscribers => Holder::Subscriber { topic },
+            Kind::First => Holder::NoGroup { topic },
             Kind::OwnOffsets => Holder::OwnOffsets { group, topic },
         }
     }
@@ -127,7 +149,6 @@ impl Reader {
 
 struct Pass<'a> {
     subsystems: &'a Subsystems,
-    abandonment: &'a mut Abandonment,
     now_ms: i64,
     /// By group.
     connected: HashMap<String, ConsumerConnection>,
@@ -139,7 +160,7 @@ struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    fn new(subsystems: &'a Subsystems, abandonment: &'a mut Abandonment, now_ms: i64) -> Pass<'a> {
+    fn new(subsystems: &'a Subsystems, now_ms: i64) -> Pass<'a> {
         let mut connected = HashMap::new();
         let mut subscribers = HashMap::<_, Vec<_>>::new();
         for group in subsystems.clients.consumer_groups() {
@@ -157,15 +178,7 @@ impl<'a> Pass<'a> {
             }
         }
 
-        Pass {
-            subsystems,
-            abandonment,
-            now_ms,
-            connected,
-            subscribers,
-            lite_groups,
-            survey: Survey::default(),
-        }
+        Pass { subsystems, now_ms, connected, subscribers, lite_groups, survey: Survey::default() }
     }
 
     fn add_topic(&mut self, topic: &Arc<str>) -> io::Result<()> {
@@ -185,16 +198,19 @@ impl<'a> Pass<'a> {
         let is_lite = config.as_ref().is_some_and(|config| config.is_lite());
         let lite_groups = self.lite_groups.remove(&**topic).filter(|_| is_lite).unwrap_or_default();
         let mut awaited = self.first_in_lite_topics(topic, &lite_groups)?;
-        let mut readers = self.readers(topic);
+        let mut readers = self.groups(topic);
         readers.retain(|reader| !lite_groups.contains(&reader.group));
 
         let has_no_group = readers.is_empty() && lite_groups.is_empty() && expects_readers(catalog, topic);
+        let awaits_group = has_no_group && config.as_ref().is_some_and(|config| needs_group(catalog, config));
+        readers.extend(other_readers(catalog, topic, awaits_group));
+
         let in_use = config.as_deref().map_or(i32::MAX, queues_in_use);
         for queue in &queues {
             // Nobody is sent to a queue that the topic no longer has.
             let is_awaited = |reader: &&Reader| {
                 let id = queue.id as i32;
-                reader.kind == Kind::Awaited && (id < in_use || reader.offsets.contains_key(&id))
+                reader.kind.is_awaited() && (id < in_use || reader.offsets.contains_key(&id))
             };
             let unread = |reader: Option<(u64, &Reader)>| {
                 let found = reader.map(|(offset, reader)| unread_at(queue, offset, || reader.holder(topic)));
@@ -202,7 +218,7 @@ impl<'a> Pass<'a> {
             };
 
             awaited = oldest(awaited, unread(last_of(catalog, queue, readers.iter().filter(is_awaited)))?);
-            let others = readers.iter().filter(|reader| reader.kind != Kind::Awaited);
+            let others = readers.iter().filter(|reader| !reader.kind.is_awaited());
             let unexpired = if has_no_group {
                 unread_at(queue, 0, || Holder::NoGroup { topic: topic.to_string() })?
             } else {
@@ -211,7 +227,11 @@ impl<'a> Pass<'a> {
             self.survey.unexpired = oldest(self.survey.unexpired.take(), unexpired);
         }
 
-        self.survey.awaited.extend(awaited);
+        if config.is_some_and(|config| archive_retention::ends_on_disk(catalog, &config)) {
+            self.survey.unexpired = oldest(self.survey.unexpired.take(), awaited);
+        } else {
+            self.survey.awaited.extend(awaited);
+        }
         Ok(())
     }
 
@@ -239,11 +259,15 @@ impl<'a> Pass<'a> {
 
         let catalog = &*self.subsystems.catalog;
         let hours = archive_retention::hours(catalog, config);
-        let readers = if topic.starts_with(DLQ_PREFIX) { Vec::new() } else { self.readers(topic) };
+        let mut readers = Vec::new();
+        if !topic.starts_with(DLQ_PREFIX) {
+            readers = self.groups(topic);
+            readers.extend(other_readers(catalog, topic, readers.is_empty() && needs_group(catalog, config)));
+        }
 
         let mut overdue = None;
         for queue in queues.iter().filter(|queue| queue.next() > 0) {
-            let last = last_of(catalog, queue, readers.iter().filter(|reader| reader.kind == Kind::Awaited));
+            let last = last_of(catalog, queue, readers.iter().filter(|reader| reader.kind.is_awaited()));
             let position = match last {
                 Some((position, _)) => position,
                 None if topic.starts_with(DLQ_PREFIX) => dead_letters::first_kept(
@@ -270,60 +294,65 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    fn readers(&mut self, topic: &str) -> Vec<Reader> {
+    fn groups(&mut self, topic: &str) -> Vec<Reader> {
         let catalog = &*self.subsystems.catalog;
+        let subscribed = self.subscribers.remove(topic).unwrap_or_default();
 
-        // A group that only has a read history has pulled the topic, and has never committed or started.
-        let mut is_recorded = BTreeMap::from_iter(catalog.offsets.subscriptions.groups_of(topic));
-        for group in self.subscribers.remove(topic).unwrap_or_default() {
-            is_recorded.entry(group).or_insert(false);
-        }
-        let recorded = catalog.offsets.groups_of(topic).into_iter().chain(retry_owners(catalog, topic));
-        is_recorded.extend(recorded.map(|group| (group, true)));
-
-        let mut readers = Vec::new();
-        for (group, is_recorded) in
-            is_recorded.into_iter().filter(|(group, _)| !names::is_system_group(group))
-        {
+        let reader = |(group, is_recorded): (String, bool)| {
             let offsets = catalog.offsets.of(&group, topic);
-            let exists = catalog.groups.get(&group).is_some();
-            let presence = self.presence(&group, topic);
-            let progress = offsets.values().copied().fold(0, i64::wrapping_add);
-
-            if !is_recorded && !exists {
-                continue;
-            }
-
-            // A start time alone can come from another broker group before the consumer group exists here.
-            let is_deleted = !exists && !offsets.is_empty();
-            let is_abandoned = is_recorded && self.abandonment.observe(&group, topic, presence, progress);
-            let kind = if !is_recorded || (is_abandoned && self.broadcasts(&group)) {
+            let kind = if !is_recorded {
                 Kind::OwnOffsets
-            } else if is_deleted || is_abandoned {
-                Kind::Former
+            // A start time alone can come from another broker group before the consumer group exists here.
+            } else if catalog.groups.get(&group).is_none() && !offsets.is_empty() {
+                Kind::Deleted
+            } else if self.runs_without(&group, topic) {
+                Kind::Left
             } else {
-                Kind::Awaited
+                Kind::Group
             };
-            readers.push(Reader { group, kind, offsets });
-        }
-        readers
+            Reader { group, kind, offsets }
+        };
+        known_groups(catalog, topic, subscribed).map(reader).collect()
     }
 
-    fn presence(&self, group: &str, topic: &str) -> Presence {
-        let Some(connected) = self.connected.get(group) else { return Presence::Offline };
-        // A consumer that assigns queues to itself may read a topic at any time, without a subscription.
-        let may_read = connected.consume_type == ConsumeType::ConsumeActively
-            || connected.subscription_table.contains_key(topic)
-            || !backlog::is_abandoned(&self.subsystems.consumption_context, group, topic, connected);
-
-        if may_read && !self.broadcasts(group) { Presence::Reading } else { Presence::Ignoring }
+    /// Returns whether a group has consumers, and none of them advances its offsets in a topic.
+    fn runs_without(&self, group: &str, topic: &str) -> bool {
+        let context = &self.subsystems.consumption_context;
+        self.connected.get(group).is_some_and(|connected| {
+            // A consumer that assigns queues to itself may read a topic at any time, without a subscription.
+            let may_read = connected.consume_type == ConsumeType::ConsumeActively
+                || connected.subscription_table.contains_key(topic)
+                || !backlog::is_abandoned(context, group, topic, connected);
+            !may_read || connected.message_model == MessageModel::Broadcasting
+        })
     }
+}
 
-    fn broadcasts(&self, group: &str) -> bool {
-        self.connected
-            .get(group)
-            .is_some_and(|connected| connected.message_model == MessageModel::Broadcasting)
+/// Returns the consumer groups of a topic, and whether each has offsets, a start time or retries there. The others are in
+/// `subscribed` or have a read history.
+fn known_groups(
+    catalog: &Catalog,
+    topic: &str,
+    subscribed: Vec<String>,
+) -> impl Iterator<Item = (String, bool)> {
+    let mut is_recorded = BTreeMap::from_iter(catalog.offsets.subscriptions.groups_of(topic));
+    for group in subscribed {
+        is_recorded.entry(group).or_insert(false);
     }
+    let recorded = catalog.offsets.groups_of(topic).into_iter().chain(retry_owners(catalog, topic));
+    is_recorded.extend(recorded.map(|group| (group, true)));
+
+    is_recorded.into_iter().filter(|(group, is_recorded)| {
+        !names::is_system_group(group) && (*is_recorded || catalog.groups.get(group).is_some())
+    })
+}
+
+/// Returns the readers of a topic that are not consumer groups yet, or never.
+fn other_readers(catalog: &Catalog, topic: &str, awaits_group: bool) -> impl Iterator<Item = Reader> + use<> {
+    let subscribers =
+        catalog.subscribers.positions(topic).map(|at| Reader::without_group(Kind::Subscribers, at));
+    let first = awaits_group.then(|| Reader::without_group(Kind::First, Queues::default()));
+    subscribers.into_iter().chain(first)
 }
 
 /// Returns the reader that is furthest behind in a queue, with its position.
@@ -379,6 +408,16 @@ fn expects_readers(catalog: &Catalog, topic: &str) -> bool {
     !is_for_replies && ![DEFAULT_TOPIC, TRACE_TOPIC, JMS_REPLY_TOPIC].contains(&topic)
 }
 
+/// Returns whether the messages of a topic would be lost if they expired before it has a consumer group.
+fn needs_group(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    let name = &topic.topic_name;
+    let is_internal =
+        names::is_group_topic(name) || catalog.topics.is_system(name) || !expects_readers(catalog, name);
+    !is_internal
+        && !archive_retention::ends_on_disk(catalog, topic)
+        && catalog.subscribers.positions(name).is_none()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -412,7 +451,7 @@ mod tests {
 
     /// Returns the oldest message that stays until it is read, and the oldest that stays until it expires.
     fn found(broker: &Broker) -> [Found; 2] {
-        let survey = survey(broker, &mut Abandonment::default(), 0).unwrap();
+        let survey = survey(broker, 0).unwrap();
         [survey.awaited.into_iter().min(), survey.unexpired].map(|it| it.map(|it| (it.physical, it.holder)))
     }
 

@@ -128,6 +128,12 @@ async fn cleanup_removes_only_expired_segments_without_pending_messages() {
     for time in [1, 2, now, now, now] {
         store_at(&broker.store, time, 0, "", &"x".repeat(70_000));
     }
+    let consumed = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", "5")];
+    assert_eq!(
+        wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &consumed, b"").await.code,
+        ResponseCode::SUCCESS
+    );
+
     for (code, hold, first) in [
         (RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE, u64::MAX, 0),
         (RequestCode::CLEAN_UNUSED_TOPIC, u64::MAX, 0),

@@ -105,10 +105,14 @@ fn write_history(dir: &Path, start_ms: i64) -> Vec<(String, u64)> {
 
 impl Site {
     async fn new() -> Site {
+        Site::with(&[]).await
+    }
+
+    async fn with(more: &[(&str, &str)]) -> Site {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
         let start_ms = (now_ms() / HOUR_MS - 200) * HOUR_MS;
         let positions = write_history(&dir.path().join("master"), start_ms);
-        let site = Site { running: start(dir.path(), "master", &[]).await, dir, start_ms, positions };
+        let site = Site { running: start(dir.path(), "master", more).await, dir, start_ms, positions };
         let (mut wire, log) = (site.connect().await, site.dir.path().join("master/commitlog"));
         let last_removed = log.join(format!("{:020}", site.log_begin() - SEGMENT));
         assert!(last_removed.exists());
@@ -248,17 +252,6 @@ async fn view(wire: &mut Wire, physical: u64) -> Option<String> {
         "{response:?}"
     );
     response.messages().pop().map(|(_, body)| body)
-}
-
-async fn set_attributes(wire: &mut Wire, topic: &str, attributes: &str) -> Response {
-    let fields = [
-        ("defaultTopic", "TBW102"),
-        ("readQueueNums", "1"),
-        ("writeQueueNums", "1"),
-        ("perm", "6"),
-        ("attributes", attributes),
-    ];
-    ask(wire, RequestCode::UPDATE_AND_CREATE_TOPIC, topic, &fields).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -404,7 +397,7 @@ async fn a_recreated_topic_never_shows_its_old_messages() {
 async fn each_topic_has_its_own_retention() {
     let site = Site::new().await;
     let mut wire = site.connect().await;
-    assert_eq!(set_attributes(&mut wire, "T", "+reserve.time=190").await.code, ResponseCode::SUCCESS);
+    assert_eq!(wire.set_attributes("T", "+reserve.time=190").await.code, ResponseCode::SUCCESS);
     let moved = wire.pull("T", "0", "*", "15000").await;
     // The start moves by 6 messages if an hour ends during the test.
     let first: i64 = moved.field("nextBeginOffset").parse().unwrap();
@@ -420,24 +413,26 @@ async fn each_topic_has_its_own_retention() {
     assert!(by_key(&mut wire, "T", "k59", 0..i64::MAX, false).await.is_empty());
     assert_eq!(pull_all(&mut wire, "Idle", 0, ("TAG", "*")).await, messages("idle", 0..3));
 
-    set_attributes(&mut wire, "T", "+reserve.time=100").await;
+    wire.set_attributes("T", "+reserve.time=100").await;
     assert_eq!(wire.pull("T", "0", "*", "15000").await.field("nextBeginOffset"), "200");
     assert_eq!(pop(&mut wire, &[]).await.messages(), messages("m", ARCHIVED.end..ALL.end));
-    set_attributes(&mut wire, "T", "+reserve.time=-1").await;
+    wire.set_attributes("T", "+reserve.time=-1").await;
     assert_eq!(pull_all(&mut wire, "T", 0, ("TAG", "*")).await, messages("m", ALL));
-    let lite = set_attributes(&mut wire, "L", "+message.type=LITE,+reserve.time=100").await;
+    let lite = wire.set_attributes("L", "+message.type=LITE,+reserve.time=100").await;
     assert!(lite.remark.contains("lite topics are not read from the archive"), "{lite:?}");
 
-    set_attributes(&mut wire, "T", "+reserve.time=500").await;
+    wire.set_attributes("T", "+reserve.time=500").await;
     site.running.stop().await;
     let small = [("mappedFileSizeCommitLog", "80KiB"), ("maxMessageSize", "4KiB")];
     let without = Running::start(&site.dir.path().join("master"), &small).await;
     let mut wire = without.connect().await;
     assert_eq!(wire.pull("T", "0", "*", "0").await.field("nextBeginOffset"), "200");
-    assert_eq!(set_attributes(&mut wire, "T", "+reserve.time=500").await.code, ResponseCode::SUCCESS);
-    let rejected = set_attributes(&mut wire, "T", "+reserve.time=600").await.remark;
+    assert_eq!(wire.set_attributes("T", "+reserve.time=500").await.code, ResponseCode::SUCCESS);
+    let rejected = wire.set_attributes("T", "+reserve.time=600").await.remark;
     assert!(
-        rejected.contains("reserve.time=600 of topic T: retention per topic needs an archive"),
+        rejected.contains(
+            "reserve.time=600 of topic T: a retention above fileReservedTime (72h) needs an archive"
+        ),
         "{rejected}"
     );
     without.stop().await;
@@ -469,7 +464,8 @@ async fn check_outage(site: &Site) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_outage_of_the_storage_skips_nothing() {
-    let site = Site::new().await;
+    // A search for unread messages would fetch the first offsets before the outage.
+    let site = Site::with(&[("cleanFileForciblyEnable", "true")]).await;
     disconnect(site.dir.path());
     check_outage(&site).await;
     site.running.stop().await;
@@ -550,8 +546,8 @@ async fn a_new_slave_begins_after_the_packs_and_reads_them() {
 async fn unread_messages_stay_in_the_archive_beyond_its_retention_until_they_are_read() {
     let site = Site::new().await;
     let mut wire = site.connect().await;
-    let commit = async |wire: &mut Wire, offset: &str| {
-        let fields = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", offset)];
+    let commit = async |wire: &mut Wire, topic: &str, offset: &str| {
+        let fields = [("consumerGroup", "G"), ("topic", topic), ("queueId", "0"), ("commitOffset", offset)];
         assert_eq!(
             wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"").await.code,
             ResponseCode::SUCCESS
@@ -564,15 +560,21 @@ async fn unread_messages_stay_in_the_archive_beyond_its_retention_until_they_are
         response.field("offset").parse::<i64>().unwrap()
     };
     wire.pull("T", "0", "*", "15000").await;
-    commit(&mut wire, "5").await;
+    commit(&mut wire, "T", "5").await;
+    commit(&mut wire, "Idle", "3").await;
 
     let site = site.restart(&[("archiveRetentionHours", "72")], |_| ()).await;
     let mut wire = site.connect().await;
     let has_expired = async || first_offset(&mut wire, "Idle").await == 3;
-    until_within("a topic without a consumer group to expire", DEADLINE, has_expired).await;
+    until_within("a consumed topic to expire", DEADLINE, has_expired).await;
     assert_eq!(pull_all(&mut wire, "T", 5, ("TAG", "*")).await, messages("m", 5..ALL.end));
 
-    commit(&mut wire, &ARCHIVED.end.to_string()).await;
+    commit(&mut wire, "T", &ARCHIVED.end.to_string()).await;
     let has_expired = async || first_offset(&mut wire, "T").await == ARCHIVED.end;
     until_within("the consumed messages to expire", DEADLINE, has_expired).await;
+    assert_eq!(
+        pull_all(&mut wire, "Again", 0, ("TAG", "*")).await,
+        messages("new", 0..5),
+        "it had no consumer group"
+    );
 }

@@ -203,7 +203,7 @@ async fn a_subscriber_without_offsets_has_a_lag_unless_it_broadcasts() {
     assert_eq!(lags(&scrape(&member.broker)), ["G T 1 0h"]);
 
     member.broker.offsets.set("G", "T", 0, 1);
-    let survey = unread::survey(&member.broker, &mut unread::Abandonment::default(), 0).unwrap();
+    let survey = unread::survey(&member.broker, 0).unwrap();
     let holder = survey.unexpired.map(|unread| unread.holder);
     assert_eq!(holder, Some(Holder::OwnOffsets { group: "B".into(), topic: "T".into() }), "it may lag");
 }

@@ -231,7 +231,7 @@ async fn a_message_holds_the_log_until_it_is_acknowledged() {
     let second = member.broker.store.written();
     c.send(&[("b", "q")]).await;
     let first_unread = || {
-        let survey = unread::survey(&member.broker, &mut unread::Abandonment::default(), 0).unwrap();
+        let survey = unread::survey(&member.broker, 0).unwrap();
         survey.awaited.into_iter().min().map(|it| (it.physical, it.holder))
     };
     let holder = Holder::Group { group: "G".into(), topic: "T".into() };

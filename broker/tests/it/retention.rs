@@ -9,12 +9,14 @@ use broker::base::clock::now_ms;
 use broker::catalog::tables::groups::new_group;
 use broker::catalog::tables::topics::read_write_topic;
 use broker::log::writes::append;
-use broker::messaging::unread;
+use broker::messaging::{release, unread};
 use broker::server::handlers::admin::cleaning;
 use broker::server::metrics::warnings;
+use protocol::binary::Binary;
 use protocol::bodies::disk_usage::DiskUsage;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
+use protocol::mqtt::{Read, ReadFrom};
 use protocol::reasons::{Holder, Warning};
 use store::disk::real::RealDisk;
 use store::retention::Timing;
@@ -65,10 +67,7 @@ fn write_history(dir: &Path, time_ms: i64, unread: usize) {
     fill_to(SEGMENT_BYTES);
     (0..unread).for_each(|n| put("T", &format!("m{n}")));
     fill_to(2 * SEGMENT_BYTES);
-    if time_ms > now_ms() - DAY_MS {
-        // Without a consumer group, these would stay until they expire.
-        store.delete_topic("Filler").unwrap();
-    }
+    store.delete_topic("Filler").unwrap();
 
     broker.persist_offsets().unwrap();
     store.close();
@@ -86,6 +85,25 @@ async fn commit(wire: &mut Wire, offset: u64) {
     let fields = [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", &offset)];
     let response = wire.call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"").await;
     assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
+}
+
+/// Starts a broker whose topic `T` has expired messages, and no consumer group.
+async fn start_without_group(dir: &Path) -> Member {
+    write_history(dir, now_ms() - 4 * DAY_MS, 50);
+    let member = Member::start(dir, &SMALL).await;
+    member.broker.offsets.remove_group("G");
+    member
+}
+
+async fn holder(wire: &mut Wire) -> Option<Holder> {
+    let response = wire.call(RequestCode::GET_DISK_USAGE, &[], b"").await;
+    serde_json::from_slice::<DiskUsage>(&response.body).unwrap().holder
+}
+
+/// Returns whether a drain is told to wait for the first consumer group of `T`.
+async fn awaits_first_group(wire: &mut Wire) -> bool {
+    let response = wire.call(RequestCode::GET_TOPIC_STATS_INFO, &[("topic", "T")], b"").await;
+    String::from_utf8_lossy(&response.body).contains(r#""awaitsFirstGroup":true"#)
 }
 
 async fn delete_expired(wire: &mut Wire) {
@@ -111,9 +129,7 @@ async fn unread_messages_and_a_dead_letter_are_kept_for_four_days() {
     delete_expired(&mut wire).await;
     assert!(!has_first_segment(dir.path()), "a dead letter does not hold the log");
     assert_eq!((bounds(&mut wire, "T").await, bounds(&mut wire, DEAD_LETTERS).await), (0..50, 0..1));
-    let usage = wire.call(RequestCode::GET_DISK_USAGE, &[], b"").await;
-    let usage: DiskUsage = serde_json::from_slice(&usage.body).unwrap();
-    assert_eq!(usage.holder, Some(Holder::Group { group: "G".to_owned(), topic: "T".to_owned() }));
+    assert_eq!(holder(&mut wire).await, Some(Holder::Group { group: "G".to_owned(), topic: "T".to_owned() }));
 
     commit(&mut wire, 50).await;
     delete_expired(&mut wire).await;
@@ -132,6 +148,91 @@ async fn unread_messages_and_a_dead_letter_are_kept_for_four_days() {
         assert_eq!(bounds(&mut wire, DEAD_LETTERS).await, left);
     }
     running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_wait_for_the_first_consumer_group_unless_their_topic_names_a_retention() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = start_without_group(dir.path()).await;
+    let mut wire = member.connect().await;
+    let browse = with(pull_fields("T", "0", "*", "0"), "consumerGroup", "TOOLS_CONSUMER");
+    assert_eq!(wire.call(RequestCode::PULL_MESSAGE, &browse, b"").await.code, ResponseCode::SUCCESS);
+
+    delete_expired(&mut wire).await;
+    assert_eq!(bounds(&mut wire, "T").await, 0..50);
+    assert_eq!(holder(&mut wire).await, Some(Holder::NoGroup { topic: "T".to_owned() }));
+    assert!(awaits_first_group(&mut wire).await);
+
+    assert_eq!(wire.set_attributes("T", "+reserve.time=72").await.code, ResponseCode::SUCCESS);
+    assert!(!awaits_first_group(&mut wire).await);
+    delete_expired(&mut wire).await;
+    assert_eq!(bounds(&mut wire, "T").await, 50..50);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_stay_until_each_jms_subscriber_has_pulled_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = start_without_group(dir.path()).await;
+    let mut wire = member.connect().await;
+
+    for (subscriber, offset, left) in [("1", "0", 0..50), ("2", "50", 0..50), ("1", "50", 50..50)] {
+        let mut pull = with(pull_fields("T", offset, "*", "0"), "consumerGroup", "TOOLS_CONSUMER");
+        pull.push(("subscriber", subscriber));
+        wire.call(RequestCode::PULL_MESSAGE, &pull, b"").await;
+
+        delete_expired(&mut wire).await;
+        assert_eq!(bounds(&mut wire, "T").await, left, "subscriber {subscriber} at {offset}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_topic_with_mqtt_subscribers_waits_for_no_consumer_group() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = start_without_group(dir.path()).await;
+    let mut wire = member.connect().await;
+    let read =
+        Read { list: 1, known_topics: 0, topics: vec!["T".to_owned()], from: ReadFrom::End, wait_ms: 0 };
+    assert_eq!(wire.call(RequestCode::MQTT_READ, &[], &read.to_bytes()).await.code, ResponseCode::SUCCESS);
+
+    delete_expired(&mut wire).await;
+    assert_eq!(bounds(&mut wire, "T").await, 50..50);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_that_runs_without_a_topic_keeps_its_messages_until_its_offsets_are_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    write_history(dir.path(), now_ms() - 4 * DAY_MS, 50);
+    let member = Member::start(dir.path(), &SMALL).await;
+    member.broker.put_group(new_group("Other")).unwrap();
+    member.broker.offsets.set("Other", "T", 0, 50);
+
+    let mut wire = member.connect().await;
+    let heartbeat = r#"{"clientID":"c","consumerDataSet":[{"groupName":"G","consumeType":"CONSUME_PASSIVELY",
+        "messageModel":"CLUSTERING","subscriptionDataSet":[{"topic":"Filler","subString":"*"}]}]}"#;
+    assert_eq!(
+        wire.call(RequestCode::HEART_BEAT, &[], heartbeat.as_bytes()).await.code,
+        ResponseCode::SUCCESS
+    );
+
+    assert_eq!(wire.set("fileReservedTime=1").await.code, ResponseCode::SUCCESS);
+    let passes = release::Passes::default();
+    let mut time_ms = now_ms();
+    for _ in 0..10 {
+        time_ms += 600_000;
+        let pass = || release::run(&member.broker, &passes, Timing::Now, time_ms);
+        tokio::task::block_in_place(pass).unwrap();
+    }
+    assert_eq!(bounds(&mut wire, "T").await, 0..50);
+    assert_eq!(
+        holder(&mut wire).await,
+        Some(Holder::FormerGroup { group: "G".to_owned(), topic: "T".to_owned() })
+    );
+
+    let deletion = [("group", "G"), ("topic", "T"), ("dryRun", "false")];
+    let response = wire.call(RequestCode::DELETE_CONSUMER_OFFSETS, &deletion, b"").await;
+    assert_eq!(response.code, ResponseCode::SUCCESS, "{response:?}");
+    delete_expired(&mut wire).await;
+    assert_eq!(bounds(&mut wire, "T").await, 50..50);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -180,7 +281,13 @@ async fn a_slave_with_a_smaller_disk_deletes_what_is_consumed_and_nothing_else()
         assert_eq!(wire.put("T", &"x".repeat(30_000), "").await.code, ResponseCode::SUCCESS);
     }
     slave.wait_caught_up(&master).await;
-    [&master, &slave].into_iter().for_each(release);
+    until_within("the slave to delete the segment before the unread messages", DEADLINE, async || {
+        // The store would measure its disk again only after some seconds.
+        tokio::task::block_in_place(|| slave.broker.store.enforce_retention(now_ms()));
+        [&master, &slave].into_iter().for_each(release);
+        slave.broker.store.begin() > 0
+    })
+    .await;
     assert!(slave.broker.store.needs_space());
     assert_eq!(slave.broker.store.queue("T", 0).unwrap().bounds().0, 0);
 
@@ -202,7 +309,6 @@ async fn a_restarted_master_knows_a_broadcasting_group_and_names_an_overdue_one(
     let dir = tempfile::tempdir().unwrap();
     write_history(dir.path(), now_ms() - 4 * DAY_MS, 1);
     let member = Member::start(dir.path(), &SMALL).await;
-    member.broker.store.delete_topic("Filler").unwrap();
     let pull = with(pull_fields("T", "0", "*", "0"), "consumerGroup", "caches");
     assert_eq!(
         member.connect().await.call(RequestCode::PULL_MESSAGE, &pull, b"").await.code,
@@ -211,7 +317,7 @@ async fn a_restarted_master_knows_a_broadcasting_group_and_names_an_overdue_one(
     member.stop().await;
 
     let member = Member::start(dir.path(), &SMALL).await;
-    let survey = unread::survey(&member.broker, &mut unread::Abandonment::default(), now_ms()).unwrap();
+    let survey = unread::survey(&member.broker, now_ms()).unwrap();
     let broadcasting = Holder::OwnOffsets { group: "caches".to_owned(), topic: "T".to_owned() };
     assert_eq!(survey.unexpired.map(|unread| unread.holder), Some(broadcasting));
 

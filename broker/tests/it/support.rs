@@ -342,6 +342,19 @@ impl Wire {
         ];
         self.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, b"").await
     }
+
+    /// Creates or updates a topic of one queue with attributes such as `+reserve.time=1`.
+    pub async fn set_attributes(&mut self, topic: &str, attributes: &str) -> Response {
+        let fields = [
+            ("topic", topic),
+            ("defaultTopic", "TBW102"),
+            ("readQueueNums", "1"),
+            ("writeQueueNums", "1"),
+            ("perm", "6"),
+            ("attributes", attributes),
+        ];
+        self.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, b"").await
+    }
 }
 
 /// Returns the fields of a `SEND_MESSAGE_V2` request.

@@ -25,10 +25,15 @@ pub async fn system_topics(client: &Client) -> Result<BTreeSet<String>, RequestE
 
 /// Returns the offset range of each queue of a topic. Empty if the broker does not have the topic.
 pub async fn queues(client: &Client, topic: &str) -> Result<BTreeMap<i32, TopicOffset>, RequestError> {
+    let table = topic_stats(client, topic).await?;
+    Ok(table.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect())
+}
+
+/// Returns a broker's statistics of a topic. Empty if it does not have the topic.
+pub async fn topic_stats(client: &Client, topic: &str) -> Result<TopicStatsTable, RequestError> {
     let header = TopicName { topic: Cow::Borrowed(topic) };
     let response = body::<TopicStatsTable>(client, RequestCode::GET_TOPIC_STATS_INFO, &header);
-    let table = none_on(ResponseCode::TOPIC_NOT_EXIST, response.await)?.unwrap_or_default();
-    Ok(table.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect())
+    Ok(none_on(ResponseCode::TOPIC_NOT_EXIST, response.await)?.unwrap_or_default())
 }
 
 /// Returns a group's connected consumers and their subscriptions, or `None` if none is connected.

@@ -645,11 +645,12 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "LogHeld",
-        "Messages are older than their retention time, and stay because a consumer group or an MQTT session has not read \
-         them. All later messages stay too, so the disk fills, and the broker then rejects sends. With an archive, the \
-         archive grows instead. Nothing is lost.",
-        "The message names the consumer group. Start its consumers. If it does not need these messages, run `gantry group \
-         skip GROUP`. If it is unused, run `gantry group delete GROUP`. `gantry disks` shows how much time is left.",
+        "Messages are older than their retention time, and stay because a consumer group, an MQTT session or a JMS \
+         subscriber has not read them, or because their topic has no consumer group yet. All later messages stay too, so \
+         the disk fills, and the broker then rejects sends. With an archive, the archive grows instead. Nothing is lost.",
+        "The message names the reader and the commands. Start a consumer group's consumers. If it does not need these \
+         messages, run `gantry group skip GROUP`. If it is unused, run `gantry group delete GROUP`. If a topic needs no \
+         consumer group, run `gantry topic create TOPIC --retention DURATION`. `gantry disks` shows how much time is left.",
     ),
     entry(
         "LogIncomplete",

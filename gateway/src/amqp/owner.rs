@@ -313,6 +313,10 @@ impl Running {
                     bytes: self.bytes.clone(),
                     broker: broker.clone(),
                     position,
+                    // Temporary destinations, which have a tag, are too many and too brief.
+                    subscriber: position
+                        .filter(|_| self.feed.subscription.tag.is_none())
+                        .map(|_| rand::random()),
                     large_batch: None,
                 };
                 self.readers.spawn(reader.run(self.feed.add_reader()));

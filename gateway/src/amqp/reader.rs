@@ -6,6 +6,7 @@
 //!
 //! A pop names its [`Holder`]. A reader changes that name when it may lack messages that were popped under it.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use protocol::pop::{HOLDER_PREFIX, MAX_MESSAGES};
 use protocol::properties::{self, names};
 use protocol::requests::{
     DecodeExt, Fields, POP_FROM_FIRST, PULL_SUBSCRIPTION, PULL_SUSPEND, PopMessage, PopMessageReply,
-    PullMessage,
+    PullMessage, SUBSCRIBER_EXPIRY,
 };
 use remoting::Response;
 use remoting::transfers::MAX_SMALL_BYTES;
@@ -62,6 +63,8 @@ pub struct Reader {
     pub broker: String,
     /// The queue id and next offset of a pull reader; `None` for POP.
     pub position: Option<(i32, i64)>,
+    /// Tells the broker this reader from others, so that it keeps the messages from `position` on.
+    pub subscriber: Option<i64>,
     /// Set if the next messages are a large response.
     pub large_batch: Option<LargeBatch>,
 }
@@ -80,8 +83,16 @@ impl Reader {
         let (feed, mut waiting) = (self.feed.clone(), None);
         let (mut demand, mut holder, mut epoch) = (feed.demand.subscribe(), Holder::random(), 0);
         loop {
-            let fetch_guard = feed.fetch_lock.lock().await;
-            let wanted = demand.wait_for(|now| now.messages > 0 || now.is_closed).await.ok().map(|now| *now);
+            let turn = async {
+                let guard = feed.fetch_lock.lock().await;
+                let wanted = demand.wait_for(|now| now.messages > 0 || now.is_closed).await;
+                (guard, wanted.ok().map(|now| *now))
+            };
+            let (fetch_guard, wanted) = tokio::select! {
+                biased;
+                turn = turn => turn,
+                never = self.keep_position(), if self.subscriber.is_some() => match never {},
+            };
             let Some(wanted) = wanted.filter(|wanted| !wanted.is_closed) else { break };
             if std::mem::replace(&mut epoch, wanted.epoch) != wanted.epoch {
                 holder = Holder::random();
@@ -121,6 +132,15 @@ impl Reader {
         }
         if let Some((_, wait)) = waiting.filter(|_| self.is_removable()) {
             let _ = wait.await;
+        }
+    }
+
+    /// Repeats the position of a subscriber that takes no messages, which the broker would otherwise forget.
+    async fn keep_position(&self) -> Infallible {
+        loop {
+            sleep(SUBSCRIBER_EXPIRY / 3).await;
+            // After a failure, there is time for one more attempt.
+            let _ = Box::pin(self.request(1, Duration::ZERO, 0, None)).await;
         }
     }
 
@@ -319,6 +339,7 @@ impl Reader {
                 sys_flag: PULL_SUBSCRIPTION | if wait.is_zero() { 0 } else { PULL_SUSPEND },
                 suspend_timeout_millis: wait_ms,
                 subscription: Some(tag.as_deref().unwrap_or("*").into()),
+                subscriber: self.subscriber,
                 ..PullMessage::new(PULL_GROUP, topic, queue_id, queue_offset, max_messages)
             };
             return Ok(master

@@ -35,6 +35,8 @@ const MIN_PER_QUEUE: usize = 32;
 const MAX_LISTS: usize = 4096;
 const MAX_LIST_BYTES: usize = 256 << 20;
 const LIST_EXPIRY: Duration = Duration::from_secs(30);
+/// How often the topics of an unchanged list are recorded as having subscribers.
+const RECORD_INTERVAL: Duration = Duration::from_secs(600);
 
 type Queues = Arc<[Arc<Queue>]>;
 
@@ -51,6 +53,8 @@ struct List {
     resolved: usize,
     versions: Versions,
     used_at: Instant,
+    /// When the topics of `queues` were last recorded as having subscribers.
+    recorded_at: Instant,
     /// The number of the last request that may wait, and its handle.
     waiting: u64,
     waker: Option<WakeHandle>,
@@ -148,6 +152,7 @@ impl List {
             resolved: 0,
             versions: Versions::default(),
             used_at: Instant::now(),
+            recorded_at: Instant::now(),
             waiting: 0,
             waker: None,
         }
@@ -174,6 +179,13 @@ impl List {
 
         self.queues = queues.into_values().collect();
         self.resolved = self.topics.len();
+        self.record_subscribers(context);
+    }
+
+    fn record_subscribers(&mut self, context: &MqttContext) {
+        self.recorded_at = Instant::now();
+        let first_queues = self.queues.iter().filter(|queue| queue.id == 0);
+        first_queues.for_each(|queue| context.subscribers.on_read(&queue.topic, self.recorded_at));
     }
 }
 
@@ -239,6 +251,8 @@ impl Poll {
             let versions = Versions { topics: self.context.topics.generation(), published: version };
             if list.versions != versions || list.resolved < list.topics.len() {
                 list.resolve(&self.context, versions, &published.cloned().collect::<Vec<_>>());
+            } else if list.used_at > list.recorded_at + RECORD_INTERVAL {
+                list.record_subscribers(&self.context);
             }
             list.queues.clone()
         };

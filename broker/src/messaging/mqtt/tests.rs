@@ -255,7 +255,7 @@ fn compaction_releases_the_old_log_once_its_copies_are_durable() {
 fn a_session_holds_the_log_before_it_has_recorded_a_position() {
     let mut home = Home::new(&[]);
     let holder = |home: &Home| {
-        let survey = unread::survey(&home.broker, &mut unread::Abandonment::default(), 0).unwrap();
+        let survey = unread::survey(&home.broker, 0).unwrap();
         survey.awaited.into_iter().chain(survey.unexpired).min().map(|it| (it.physical, it.holder))
     };
     home.write(0, vec![connect(1, "a", "", "")]);

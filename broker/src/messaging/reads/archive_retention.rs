@@ -1,8 +1,9 @@
-//! How long the archive keeps each topic.
+//! How long the archive keeps each topic, and what a topic's own retention means without one.
 
 use archive::snapshot::Retention;
 use client::topic_settings::{RESERVE_TIME, retention_hours};
 use protocol::bodies::topic_config::TopicConfig;
+use protocol::names::DLQ_PREFIX;
 
 use crate::base::error::ResponseError;
 use crate::catalog::state::Catalog;
@@ -38,15 +39,25 @@ pub fn holds_unread(catalog: &Catalog, topic: &TopicConfig) -> bool {
     catalog.store.keeps_unread() && !topic.is_lite() && retention_hours(topic).is_none() && is_held()
 }
 
+/// Returns whether a topic names a retention that is over when its messages expire on the disk.
+pub fn ends_on_disk(catalog: &Catalog, topic: &TopicConfig) -> bool {
+    retention_hours(topic).is_some_and(|hours| hours <= catalog.live.load().file_reserved_hours.into())
+}
+
 /// Rejects a retention that would have no effect. One that the topic already has stays valid without an archive.
 pub fn check_topic(catalog: &Catalog, topic: &TopicConfig) -> Result<(), ResponseError> {
     let Some(hours) = retention_hours(topic) else { return Ok(()) };
     let is_new = catalog.topics.get(&topic.topic_name).is_none_or(|old| retention_hours(&old) != Some(hours));
+    let local_hours = catalog.live.load().file_reserved_hours;
     let reason = match catalog.archive.view() {
-        _ if topic.is_lite() => "lite topics are not read from the archive; remove the attribute",
-        View::Off if is_new => {
-            "retention per topic needs an archive; add spec.archive to the cluster, or set fileReservedTime for all topics"
+        _ if topic.is_lite() => "lite topics are not read from the archive; remove the attribute".to_owned(),
+        View::Off if is_new && topic.topic_name.starts_with(DLQ_PREFIX) => {
+            "dead letters expire only from an archive; delete them with gantry dead-letters delete".to_owned()
         }
+        View::Off if is_new && !ends_on_disk(catalog, topic) => format!(
+            "a retention above fileReservedTime ({local_hours}h) needs an archive; add spec.archive to the cluster, or \
+             raise fileReservedTime for all topics"
+        ),
         _ => return Ok(()),
     };
 

@@ -5,7 +5,7 @@ mod attempt;
 mod decide;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use protocol::bodies::heartbeat::{MessageModel, SubscriptionData};
 use protocol::bodies::topic_config::perm;
@@ -92,6 +92,9 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         .then_some(request.commit_offset);
     let start = PullStart { connection, offset: request.queue_offset.max(commit.unwrap_or(0)), filter };
     let reader = read_history::on_pull(broker, group_name, &queue, &start);
+    if let Some(subscriber) = request.subscriber {
+        record_subscriber(broker, &queue, subscriber, request.queue_offset)?;
+    }
     if let Some(offset) = commit {
         broker.commit_offset(group_name, &request.topic, request.queue_id, offset)?;
     }
@@ -117,6 +120,22 @@ pub fn prepare(broker: &Broker, connection: u64, request: &PullMessage<'_>) -> R
         max_messages: (request.max_msg_nums.max(1) as usize).min(broker.config.max_pull_messages),
         max_bytes: wanted_bytes.min(broker.config.max_pull_bytes).min(MAX_RESPONSE_BYTES),
     })
+}
+
+#[cold]
+fn record_subscriber(
+    broker: &Broker,
+    queue: &Queue,
+    subscriber: i64,
+    offset: i64,
+) -> Result<(), ResponseError> {
+    let limit = broker.config.max_offsets;
+    if broker.subscribers.on_pull(queue, subscriber, offset, limit, Instant::now()) {
+        return Ok(());
+    }
+    Err(ResponseError::failed(format!(
+        "subscribers already read {limit} queues; close some, or raise maxConsumerOffsets"
+    )))
 }
 
 /// An orderly push consumer of Java 4.x pulls at -1 after its offset query has timed out. Moving it to the start of the

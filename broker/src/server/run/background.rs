@@ -208,6 +208,9 @@ async fn watch_clients(broker: Arc<Broker>) {
             .clients
             .expire(Instant::now(), broker.config.client_expiry, |group| broker.notifies_consumers(group));
         broker.locks.expire(Instant::now());
+
+        let retention = Duration::from_hours(broker.live.load().file_reserved_hours.into());
+        broker.subscribers.expire(Instant::now(), retention, |topic| broker.topics.get(topic).is_some());
         broker.expressions.remove_unused();
     }
 }

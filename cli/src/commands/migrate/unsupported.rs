@@ -37,7 +37,7 @@ const ATTRIBUTES: [(&str, &str, Feature); 3] = [
         "-1",
         Feature {
             name: "retention per topic",
-            remedy: "create it on the new cluster with gantry topic create --retention, which needs an archive",
+            remedy: "create it on the new cluster with gantry topic create --retention; more than fileReservedTime needs an archive",
         },
     ),
 ];

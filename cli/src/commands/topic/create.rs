@@ -57,8 +57,8 @@ pub struct Arguments {
     /// Whether clients may consume and send; a new topic has ReadWrite. Also takes 6, 4 and 2, as mqadmin does
     #[arg(long, ignore_case = true, value_parser = permission_bits())]
     permission: Option<i32>,
-    /// How long consumers can read the messages, such as 36h or 30d, or `default`. Needs an archive; the cluster's
-    /// fileReservedTime is the minimum
+    /// How long consumers can read the messages, such as 36h or 30d, or `default`. Unread ones expire too. The
+    /// cluster's fileReservedTime is the minimum, and more needs an archive
     #[arg(long, value_name = "DURATION", value_parser = retention_hours)]
     retention: Option<i64>,
     /// Sets a topic attribute, such as lite.topic.expiration; can be repeated

@@ -30,10 +30,17 @@ impl Translate for Holder {
             Holder::OwnOffsets { group, topic } => {
                 format!("消费者组 {group} 为广播模式或自行保存位点，{topic} 的消息会保留到过期")
             }
-            Holder::FormerGroup { group, topic } => {
-                format!("消费者组 {group} 已不再消费 {topic}，其未消费的消息会保留到过期")
+            Holder::FormerGroup { group, topic } => format!(
+                "消费者组 {group} 已不再消费 {topic}，但仍有未消费的消息：请重新订阅，或删除其位点\
+                 （gantry group delete {group} --topic {topic}）"
+            ),
+            Holder::NoGroup { topic } => format!(
+                "{topic} 中最早的消息没有任何消费者组消费过：请消费这些消息、删除该主题，或允许消息过期\
+                 （gantry topic create {topic} --retention DURATION）"
+            ),
+            Holder::Subscriber { topic } => {
+                format!("有 JMS 订阅者尚未接收 {topic} 中最早的消息：请让其接收这些消息，或关闭该订阅者")
             }
-            Holder::NoGroup { topic } => format!("{topic} 中最早的消息没有任何消费者组消费过"),
             Holder::Unknown => "其他 Broker 组全部响应后才会删除已消费的消息".to_owned(),
         }
     }

@@ -77,8 +77,8 @@ pub struct TopicSpec {
     pub permission: Permission,
     /// The broker groups that store the topic's messages.
     pub placement: Placement,
-    /// How long consumers can read the topic's messages from the cluster's archive, a duration of whole hours or days.
-    /// Messages are always kept for `fileReservedTime`. Default: the cluster's `archive.retention`.
+    /// How long consumers can read the topic's messages, a duration of whole hours or days. Unread ones expire too.
+    /// Messages are always kept for `fileReservedTime`, and more needs an archive. Default: the cluster's `archive.retention`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::duration")]
     pub retention: Option<String>,

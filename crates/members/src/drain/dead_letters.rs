@@ -4,7 +4,7 @@
 use client::broker::{self, PullStatus, Queue};
 use client::{Client, Connections, replica, survey};
 use protocol::names::HALF_READER;
-use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+use protocol::requests::PullMessage;
 
 use crate::DrainTarget;
 use crate::drain::remaining::kind;
@@ -50,19 +50,8 @@ async fn move_queue(
     let mut next = offsets.start;
     while next < offsets.end {
         let pull = PullMessage {
-            consumer_group: MOVER.into(),
-            topic: queue.topic.into(),
-            queue_id: queue.id,
-            queue_offset: next,
-            max_msg_nums: BATCH_MESSAGES,
             max_msg_bytes: Some(BATCH_BYTES),
-            sys_flag: PULL_SUBSCRIPTION,
-            commit_offset: 0,
-            suspend_timeout_millis: 0,
-            subscription: Some("*".into()),
-            sub_version: 0,
-            expression_type: None,
-            lite_topic: None,
+            ..PullMessage::new(MOVER, queue.topic, queue.id, next, BATCH_MESSAGES)
         };
         let pulled = broker::pull(from, &pull, replica::TABLE_TIMEOUT).await?;
         if pulled.next_offset <= next {

@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, now_ms, replica};
+use client::{Client, now_ms, replica, survey};
 use protocol::bodies::stats::TopicOffset;
 
 use super::QueryError;
 use super::remaining::Snapshot;
+use crate::try_join_limited;
 
 const HOUR_MS: i64 = 3_600_000;
 
-/// Returns the topics without a consumer group that have a message within the retention time. Older messages must not
-/// count: retention keeps the last segment, and a read-only broker never fills it.
+/// Returns the topics without a consumer group whose messages the master keeps for one, or that have a message within the
+/// retention time. Other messages must not count: retention keeps the last segment, and a read-only broker never fills it.
 pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTreeSet<String>, QueryError> {
     let mut topics = snapshot.topics_without_group();
     topics.retain(|name| snapshot.topics[name].queues.values().any(|queue| queue.min < queue.max));
@@ -21,8 +22,13 @@ pub(crate) async fn awaited(snapshot: &Snapshot, master: &Client) -> Result<BTre
 
     let settings = replica::settings(master).await?;
     let hours = settings.get("fileReservedTime").and_then(|hours| hours.parse().ok());
-    topics.retain(|name| may_be_unexpired(snapshot, name, hours));
-    Ok(topics)
+    let (mut awaited, expired): (BTreeSet<_>, BTreeSet<_>) =
+        topics.into_iter().partition(|name| may_be_unexpired(snapshot, name, hours));
+
+    let stats = try_join_limited(expired.iter().map(|name| survey::topic_stats(master, name))).await?;
+    let kept = expired.into_iter().zip(stats).filter(|(_, stats)| stats.awaits_first_group);
+    awaited.extend(kept.map(|(name, _)| name));
+    Ok(awaited)
 }
 
 /// Returns whether a topic may have a message within the retention. RocketMQ 4 reports no store time for a read-only queue.

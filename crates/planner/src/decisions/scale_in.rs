@@ -264,7 +264,7 @@ fn unread_idle(IdleGroup { reader, remaining, .. }: &IdleGroup) -> String {
         ),
         ReaderId::FirstOfTopic(topic) => format!(
             "topic {topic} has {remaining} messages and no consumer group; consume them from the first offset, delete the \
-             topic, let them expire, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter"
+             topic, give it a retention, or set scaleIn.idleGroups to Drop and scaleIn.ignoreIdleGroupsAfter"
         ),
         ReaderId::MqttShare { .. } => format!(
             "the shared MQTT subscription {reader} has {remaining} messages to read and no clients; connect one, delete \

@@ -47,6 +47,9 @@ pub struct TopicStatsTable {
     #[serde(deserialize_with = "object_keys")]
     pub offset_table: BTreeMap<MessageQueue, TopicOffset>,
     pub topic_put_tps: f64,
+    /// Gantry extension: the topic's messages do not expire, because it has yet to get a consumer group.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_first_group: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -374,7 +374,7 @@ fn statistics_have_whole_queues_as_keys() {
                 queue(),
                 TopicOffset { last_update_timestamp: 1_700_000_000_000, max_offset: 10, min_offset: 0 },
             )]),
-            topic_put_tps: 0.0,
+            ..TopicStatsTable::default()
         },
     );
     golden(

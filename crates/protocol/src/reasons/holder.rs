@@ -22,12 +22,16 @@ pub enum Holder {
         group: String,
         topic: String,
     },
-    /// The group has abandoned the topic, or was deleted without its offsets.
+    /// The group runs without the topic or now broadcasts, or was deleted without its offsets.
     FormerGroup {
         group: String,
         topic: String,
     },
     NoGroup {
+        topic: String,
+    },
+    /// A non-durable JMS subscriber.
+    Subscriber {
         topic: String,
     },
     /// The other broker groups have not said what their MQTT sessions have read.
@@ -42,7 +46,7 @@ impl Holder {
             | Holder::OwnOffsets { group, topic }
             | Holder::FormerGroup { group, topic } => (group, topic),
             Holder::DeadLetters { group } => (group, ""),
-            Holder::NoGroup { topic } => ("", topic),
+            Holder::NoGroup { topic } | Holder::Subscriber { topic } => ("", topic),
             Holder::MqttSession | Holder::Unknown => ("", ""),
         }
     }
@@ -71,12 +75,17 @@ impl fmt::Display for Holder {
             ),
             Holder::FormerGroup { group, topic } => write!(
                 f,
-                "consumer group {group} no longer reads {topic}, but its unread messages stay until they expire: \
-                 delete its offsets (gantry group delete {group} --topic {topic})"
+                "consumer group {group} has left {topic} with unread messages: subscribe again, or delete its offsets \
+                 (gantry group delete {group} --topic {topic})"
             ),
             Holder::NoGroup { topic } => write!(
                 f,
-                "no consumer group has read the oldest messages of {topic}: consume them, or delete the topic"
+                "no consumer group has read the oldest messages of {topic}: consume them, delete the topic, or let them \
+                 expire (gantry topic create {topic} --retention DURATION)"
+            ),
+            Holder::Subscriber { topic } => write!(
+                f,
+                "a JMS subscriber has not received the oldest messages of {topic}: let it receive them, or close it"
             ),
             Holder::Unknown => f.write_str(
                 "consumed messages are deleted once all other broker groups respond: check them with gantry status",

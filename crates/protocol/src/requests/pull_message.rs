@@ -1,6 +1,7 @@
 //! Headers of PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361). See "Pulls" in docs/internals/protocol.md.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use super::headers;
 
@@ -10,6 +11,9 @@ pub const PULL_COMMIT_OFFSET: i32 = 1;
 pub const PULL_SUSPEND: i32 = 2;
 /// Bit of `sys_flag`: the header carries the subscription.
 pub const PULL_SUBSCRIPTION: i32 = 4;
+
+/// For how long a broker keeps the position of a [`PullMessage::subscriber`] after its last pull.
+pub const SUBSCRIBER_EXPIRY: Duration = Duration::from_secs(45);
 
 headers! {
     /// A pull from one queue.
@@ -40,6 +44,9 @@ headers! {
         max_msg_bytes: Option<i32> = "maxMsgBytes",
         /// A lite topic of `topic`, to be read instead of it.
         lite_topic: Option<Cow<'a, str>> = "liteTopic",
+        /// Gantry extension: a random id of a reader without a consumer group. Its messages from `queue_offset` on stay for
+        /// [`SUBSCRIBER_EXPIRY`].
+        subscriber: Option<i64> = "subscriber",
     }
 
     /// The response to a pull. Clients need all four fields, whatever the response code.
@@ -72,6 +79,7 @@ impl<'a> PullMessage<'a> {
             expression_type: None,
             max_msg_bytes: None,
             lite_topic: None,
+            subscriber: None,
         }
     }
 }

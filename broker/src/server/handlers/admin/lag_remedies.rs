@@ -1,6 +1,7 @@
 //! SKIP_MESSAGE (19116) and DELETE_CONSUMER_OFFSETS (19113). Both check that the group is still in the state that the
 //! administrator has seen.
 
+use protocol::bodies::heartbeat::MessageModel;
 use protocol::codes::ResponseCode;
 use protocol::names::RETRY_PREFIX;
 use protocol::requests::{DeleteConsumerOffsets, SkipMessage};
@@ -52,6 +53,8 @@ pub fn delete_offsets(broker: &Broker, r: &DeleteConsumerOffsets<'_>) -> Result<
     }
 
     let may_be_read = match broker.clients.consumer_connection(group) {
+        // They keep their offsets themselves.
+        Some(connected) if connected.message_model == MessageModel::Broadcasting => false,
         Some(connected) => !backlog::is_abandoned(&broker.consumption_context, group, topic, &connected),
         None => broker.pop.has_consumers(topic, group),
     };

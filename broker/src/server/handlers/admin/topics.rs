@@ -24,6 +24,7 @@ use crate::messaging::reads::archive_retention;
 use crate::messaging::reads::carried;
 use crate::messaging::reads::cold::{self, Estimate};
 use crate::messaging::response::HandlerResult;
+use crate::messaging::unread;
 use crate::server::broker::Broker;
 
 /// Creates or updates a topic.
@@ -147,7 +148,8 @@ pub fn get(broker: &Broker, r: &TopicName<'_>) -> Result<Arc<TopicConfig>, Respo
 pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<Estimate<TopicStatsTable>, ResponseError> {
     let topic = find(broker, &r.topic)?;
     let topic_put_tps = broker.stats.per_second("TOPIC_PUT_NUMS", &r.topic);
-    let mut table = TopicStatsTable { topic_put_tps, ..Default::default() };
+    let awaits_first_group = unread::awaits_first_group(broker, &topic);
+    let mut table = TopicStatsTable { topic_put_tps, awaits_first_group, ..Default::default() };
     let mut is_pending = false;
 
     for id in 0..queues_in_use(&topic) {
