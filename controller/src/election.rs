@@ -17,8 +17,6 @@ use crate::state::Elect;
 const LOG_ENDS_WAIT_MS: u64 = 50;
 /// How long an unfit master gets to hand over before it is replaced. A handover fails no sends.
 const HAND_OVER_MS: u64 = 1_000;
-/// Number of election timeouts that a restarted member waits for a second member to compare logs with.
-const COMPARISON_TIMEOUTS: u64 = 10;
 /// Number of election timeouts after which slow controllers replace a silent master that no slave has lost.
 const UNCONFIRMED_SILENCE_TIMEOUTS: u64 = 10;
 
@@ -192,15 +190,11 @@ fn compare_logs(
     view: View<'_>,
     eligible: &BTreeSet<MemberId>,
 ) -> Result<MemberId, String> {
-    let View { group, policy, now } = view;
+    let group = view.group;
     let absent = format_members(group.state.set.difference(eligible).copied());
     let complete: Vec<_> = eligible.iter().copied().filter(|member| group.is_complete(*member)).collect();
     let electable_members =
         || group.members.keys().copied().filter(|member| electable(liveness, view, *member).is_some());
-    let has_waited = |member| {
-        let since_ms = liveness.last_heartbeat(group, member).map_or(now.ms, |last| last.since_ms);
-        now.ms >= since_ms + COMPARISON_TIMEOUTS * policy.election_timeout_ms
-    };
 
     let winner = match complete[..] {
         [] if *eligible == group.state.set => {
@@ -213,11 +207,9 @@ fn compare_logs(
                 .or_else(|| longest_log(liveness, view, eligible.iter().copied()))
         }
         [] => None,
-        // With fewer than `minInSyncReplicas` members it could not acknowledge writes anyway.
-        [only]
-            if *eligible != group.state.set
-                && !(has_waited(only) && electable_members().count() >= policy.min_in_sync) =>
-        {
+        // No timeout ends this wait. A reverted volume looks like an intact one, and a member outside the set may be
+        // further behind than either.
+        [only] if *eligible != group.state.set => {
             return Err(format!("member {only} has restarted; waiting for {absent} to compare logs"));
         }
         _ => longest_log(liveness, view, complete.into_iter()),

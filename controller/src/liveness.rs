@@ -64,8 +64,6 @@ pub struct LastHeartbeat {
     pub heartbeat: Heartbeat,
     /// When it arrived.
     pub at_ms: u64,
-    /// When the first heartbeat of this incarnation arrived.
-    pub since_ms: u64,
     /// When its heartbeats last resumed after a gap, in which it or this controller may have been paused; 0 if never.
     pub resumed_ms: u64,
     /// Where its log ended when it began to report a full disk.
@@ -94,7 +92,6 @@ impl Liveness {
         self.confirmed = self.confirmed.max(heartbeat.writable.map(|epoch| (epoch, heartbeat.confirmed)));
         let before =
             self.heartbeats.get(&heartbeat.from.member).filter(|last| last.heartbeat.from == heartbeat.from);
-        let since_ms = before.map_or(now.ms, |last| last.since_ms);
         let resumed_ms = before.map_or(0, |last| {
             if now.ms > last.at_ms + MAX_HEARTBEAT_GAP_MS { now.ms } else { last.resumed_ms }
         });
@@ -103,14 +100,7 @@ impl Liveness {
 
         self.heartbeats.insert(
             heartbeat.from.member,
-            LastHeartbeat {
-                heartbeat,
-                at_ms: now.ms,
-                since_ms,
-                resumed_ms,
-                full_at,
-                connection: Some(connection),
-            },
+            LastHeartbeat { heartbeat, at_ms: now.ms, resumed_ms, full_at, connection: Some(connection) },
         );
     }
 

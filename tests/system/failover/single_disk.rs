@@ -191,12 +191,7 @@ fn a_member_restored_from_a_snapshot_that_starts_first_erases_nothing() {
 /// The messages cannot be restored here, but they are preserved and reported.
 #[test]
 fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
-    // A restarted member waits ten election timeouts for a second log.
-    let controller_config = &[
-        ("leaseDurationMillis", "500"),
-        ("electionTimeoutMillis", "1100"),
-        ("heartbeatIntervalMillis", "100"),
-    ];
+    let controller_config = &[("uncleanElection", "Manual")];
     let idle = IdleGroup::start(
         &Setup { members: 2, sync_flush: true, config: CONFIG, controller_config, ..Setup::default() },
         40,
@@ -217,6 +212,11 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
     // A file of its full length, as in a snapshot, leaves no trace of the loss.
     damage::segment(&group.broker(0).store(), half).1.set_len(262_144).expect("our own store");
     group.broker(0).start();
+    group.wait_for("the wait for a second log", |status| {
+        status.members[0].alive && status.waiting_for.is_some()
+    });
+    let unclean = ControllerCommand::ElectUnclean { group: NAME.to_owned(), member: 0 };
+    until("an unclean election", || group.quorum.order(&unclean));
     group.wait_for("a master without a second log", |status| status.writable);
     group.broker(1).start();
     until("the loss to be reported", || has_warning(group.broker(1), "PossibleLoss"));

@@ -317,13 +317,33 @@ fn a_restarted_member_is_not_elected_before_its_log_is_compared_with_a_second_on
 }
 
 #[test]
-fn with_min_in_sync_of_one_a_restarted_member_is_elected_alone_after_ten_timeouts() {
-    let mut scenario = Scenario::after_a_crash(1);
-    scenario.restart(&[(0, 40)]);
-    assert_eq!(scenario.outcome(), "waiting for members 1, 2 to compare logs");
-    scenario.ms += 30_000;
-    scenario.beat(0, 40, |beat| beat.restarted = true);
-    assert_eq!(scenario.outcome(), "0 of {0} MasterEnded");
+fn a_reverted_member_is_not_elected_however_long_the_rest_of_the_set_stays_down() {
+    for min_in_sync in [2, 1] {
+        // Member 2 has left the set, and knows of nothing that member 0 lacks. Only member 1 has all 100 bytes.
+        let mut scenario = Scenario::after_a_crash(min_in_sync);
+        assert!(scenario.alter(&[0, 1], &[]));
+        scenario.restart(&[(0, 40), (2, 30)]);
+
+        for _ in 0..2 {
+            assert_eq!(scenario.outcome(), "waiting for member 1 to compare logs");
+            scenario.ms += 86_400_000;
+            scenario.beat(0, 40, |beat| beat.restarted = true);
+            scenario.beat(2, 30, |beat| beat.restarted = true);
+        }
+
+        scenario.restart(&[(1, 100)]);
+        assert_eq!(scenario.outcome(), "1 of {0, 1} MasterEnded");
+    }
+}
+
+#[test]
+fn an_administrator_ends_the_wait_for_a_second_log() {
+    let mut scenario = Scenario::after_a_crash(2);
+    scenario.restart(&[(1, 100)]);
+    assert_eq!(scenario.outcome(), "waiting for members 0, 2 to compare logs");
+
+    let elect = scenario.with(|liveness, view| election::unclean(liveness, view, 1)).unwrap();
+    assert_eq!(scenario.commit(elect), "1 of {1} Unclean");
 }
 
 #[test]
