@@ -164,10 +164,10 @@ impl Member {
             id,
             call: Call { id: 0, process: env.unique(), boot: self.boot },
             log,
-            // Documented limit: a disk that lost its promised epoch is safe only if the controllers are reachable.
-            role: match env.faulty_disk {
-                Some((victim, Fault::Rollback)) if victim == id => Role::Waiting,
-                _ => Role::Slave(Slave::new(id, None, RoleGrant::default())),
+            role: if env.breaks(Mutant::FollowsAnOlderEpoch) {
+                Role::Slave(Slave::new(id, None, RoleGrant::default()))
+            } else {
+                Role::Waiting
             },
             target_role: None,
             exchange: Exchange::new(Identity {

@@ -19,8 +19,7 @@ pub const IDLE_TIMEOUT_MS: u64 = 2_500;
 
 pub struct Slave {
     id: MemberId,
-    /// `None` without an assignment. The slave then follows the master that name servers report, modelled as a random
-    /// member.
+    /// `None` for a mutant that does not wait for an assignment, and follows a random member.
     master: Option<MemberId>,
     grant: RoleGrant,
     stream: Option<Stream>,

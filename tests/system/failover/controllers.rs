@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use testkit::campaign::size;
 use testkit::wait::until;
-use tests::group::{NAME, Setup, master_of};
+use tests::group::{Group, NAME, Setup, master_of};
 use tests::relay::Relay;
 use tests::server::Server;
 
@@ -21,6 +21,26 @@ fn writes_continue_without_a_majority_and_a_new_leader_elects_a_master() {
 #[test]
 fn controllers_that_are_all_lost_are_rebuilt_from_the_logs_of_brokers() {
     survives(&Setup { controllers: 3, ..Setup::default() }, &[Switchover, ControllersRebuilt]);
+}
+
+/// Its volume may have reverted to a time before a failover. It would then confirm messages for the replaced master.
+#[test]
+fn a_slave_that_restarts_without_controllers_joins_no_master() {
+    let group = Group::start(&Setup { members: 2, ..Setup::default() });
+    let slave = group.broker(group.next(group.wait_healthy()));
+    let controller = &group.quorum.servers[0];
+    let lease = Duration::from_millis(until("a leader", || group.quorum.leader()).1.policy.lease_ms);
+    controller.kill();
+    slave.kill();
+    slave.start();
+
+    let joins = || until("the slave's metrics", || slave.metric("gantry_broker_slave_joins_total", ""));
+    let end = Instant::now() + 2 * lease;
+    until("its requests to the controllers to time out", || joins() > 0.0 || Instant::now() > end);
+    assert_eq!(joins(), 0.0);
+
+    controller.start();
+    group.wait_healthy();
 }
 
 #[test]

@@ -215,12 +215,12 @@ impl Injector<'_> {
         until("the last controller to lose leadership", || quorum.leader().err());
         let expired = Instant::now() + lease;
         until("writes without a lease", || self.traffic.acknowledged_since(master, expired).then_some(()));
-        // Without a quorum the slave cannot be removed from the sync state set, so it must find its master on its own.
+        // Without a quorum the slave can neither leave the sync state set nor learn its master, so writes wait.
         let slave = self.group.broker(self.group.next(master));
         slave.kill();
         slave.start();
-        self.traffic.wait_served_by(0..self.group.members.len());
         quorum.servers[1..].iter().for_each(Server::start);
+        self.traffic.wait_served_by(0..self.group.members.len());
     }
 
     fn rebuild_controllers(&self, master: usize) {

@@ -118,19 +118,15 @@ pub async fn run(context: &SlaveContext, link: &SlaveLink, mut stop: watch::Rece
 
 /// Returns the master's address as currently known.
 fn master_target(context: &SlaveContext, link: &SlaveLink) -> Option<Target> {
-    if let Some(master) =
-        context.failover.as_ref().and_then(|failover| failover.assignment()?.group.master.clone())
-    {
-        return Some(Target { address: master.address, ha_address: None, known_from: "the controllers" });
+    // A reverted volume has lost its promised epoch, and would confirm records for a replaced master. Only the
+    // controllers know that, so a new process waits for a role that they have granted.
+    if let Some(failover) = &context.failover {
+        let assignment = failover.assignment().filter(|_| context.role.grant().incarnation > 0)?;
+        let address = assignment.group.master.as_ref()?.address.clone();
+        return Some(Target { address, ha_address: None, known_from: "the controllers" });
     }
 
-    // A disk that was rolled back has lost its promised epoch and could replicate from a replaced master. So trust the
-    // name servers only after the controllers have failed to respond.
-    if context.failover.as_ref().is_some_and(|failover| !failover.has_contacted_controllers()) {
-        return None;
-    }
-
-    let configured = context.config.ha.master_address.as_deref().filter(|_| context.failover.is_none());
+    let configured = context.config.ha.master_address.as_deref();
     decide_target(configured, &link.state(), &context.advertised_address())
 }
 
@@ -157,8 +153,7 @@ fn replication_config(context: &SlaveContext, joined: &Joined) -> SlaveConfig {
 /// Marks this process as caught up once it has everything that the master had at the join, which includes all that
 /// earlier incarnations reported.
 async fn mark_caught_up(context: &SlaveContext, joined: &Joined) -> Infallible {
-    // Only an assignment from the controllers rules out a replaced master.
-    if let Some(failover) = context.failover.as_ref().filter(|_| context.role.grant().incarnation > 0) {
+    if let Some(failover) = &context.failover {
         context.store.reaches(joined.end).await;
         // With synchronous flush, a power loss does not count as an unclean shutdown, so the data must be on disk
         // first.

@@ -142,11 +142,6 @@ impl Failover {
             && self.assignment().is_some_and(|latest| latest.group.set.contains(&self.member))
     }
 
-    /// Returns whether any request to the controllers has completed, successfully or not.
-    pub(crate) fn has_contacted_controllers(&self) -> bool {
-        self.assignment().is_some() || self.last_error.borrow().is_some()
-    }
-
     /// Records whether this process is known to have every message that was acknowledged because it was stored on this
     /// replica.
     pub(crate) fn set_caught_up(&self, caught_up: bool) {

@@ -89,7 +89,7 @@ fn describe(
     standing: Standing,
 ) -> ReplicaState {
     match (latest, standing) {
-        (None, _) | (_, Standing::Unregistered) => unregistered(context, failover),
+        (None, _) | (_, Standing::Unregistered) => unregistered(failover),
         (_, Standing::WithoutMaster) => {
             ReplicaState::unavailable("the controllers have not elected a master".to_owned())
         }
@@ -118,21 +118,11 @@ fn publish(failover: &Failover, mut next: ReplicaState) {
     failover.replica_state.send_replace(next);
 }
 
-/// Returns the state of an unregistered member. Without controllers, a restarted member uses the master that the name
-/// servers report.
-fn unregistered(context: &RoleContext, failover: &Failover) -> ReplicaState {
-    let reason = match &*failover.last_error.borrow() {
+fn unregistered(failover: &Failover) -> ReplicaState {
+    ReplicaState::unavailable(match &*failover.last_error.borrow() {
         Some(last_error) => format!("{UNREGISTERED}: {last_error}"),
         None => UNREGISTERED.to_owned(),
-    };
-
-    let link = context.role.link().state();
-    match link.master_address.filter(|_| link.connected) {
-        Some(address) => {
-            ReplicaState::new(Route::Forward { epoch: context.store.epochs().promised, address }, Err(reason))
-        }
-        None => ReplicaState::unavailable(reason),
-    }
+    })
 }
 
 fn slave_state(

@@ -69,7 +69,7 @@ impl StateLogger {
         let master = target.map_or("", |target| target.address.as_str());
         match ended {
             EndReason::NoMaster => {
-                self.once(LoggedState::NoMaster, || info!("no name server has named a master yet; waiting"))
+                self.once(LoggedState::NoMaster, || info!("no master is known yet; waiting"))
             }
             EndReason::Unreachable(reason) => {
                 let known_from = target.map_or("", |target| target.known_from);
