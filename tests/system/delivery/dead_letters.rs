@@ -1,13 +1,59 @@
-//! What an administrator could still resend survives the removal of its broker group.
+//! What an administrator could still resend survives the removal of its broker group, and the loss of a master.
+
+use std::fs;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::names::CHECK_MAX_TIME_TOPIC;
 use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::group::{Group, Setup};
 use tests::options::Options;
 use tests::pending_messages::{HEARTBEAT, message};
+use tests::server::Server;
 
 use super::wire::{TOPIC, Wire, bodies, quick_manifest, run};
+use crate::failover::fault::replace_disk;
+
+/// A disk that soon deletes consumed messages.
+const SMALL_DISK: &[(&str, &str)] = &[
+    ("mappedFileSizeCommitLog", "128KiB"),
+    ("maxMessageSize", "32KiB"),
+    ("storeSpaceBytes", "4MiB"),
+    ("diskMaxUsedSpaceRatio", "75"),
+    ("diskSpaceCleanForciblyRatio", "85"),
+    ("diskSpaceWarningLevelRatio", "90"),
+];
+
+/// Sends a message on which the group `G` fails for good.
+fn add_dead_letter(wire: &mut Wire, body: &str) {
+    let offset = wire.send(body, &format!("UNIQ_KEY\u{1}{body}\u{2}")).number("queueOffset");
+    let received = wire.pull("G", TOPIC, offset);
+    wire.send_back("G", &received[0], "-1");
+    wire.commit("G", offset + 1);
+}
+
+/// Stores a dead letter, and fills the disk with consumed messages until only a copy of the dead letter is left.
+fn add_carried_dead_letter(master: &Server) {
+    let mut wire = Wire::to(&master.addr());
+    add_dead_letter(&mut wire, "carried");
+
+    let filler = "x".repeat(30_000);
+    until("the first segment to be deleted", || {
+        let offset = wire.send(&filler, "").number("queueOffset");
+        wire.commit("G", offset + 1);
+        master.metric("gantry_broker_log_begin_bytes", "") > Some(0.0)
+    });
+}
+
+/// Gives a broker room for the whole log from its next start on.
+fn expand_disk(broker: &Server) {
+    broker.set("storeSpaceBytes", "64MiB");
+}
+
+fn dead_letter_at(broker: &Server, offset: i64) -> Option<String> {
+    let letters = Wire::to(&broker.addr()).pull("admin", "%DLQ%G", offset);
+    letters.into_iter().next().map(|letter| letter.body)
+}
 
 #[test]
 fn dead_letters_and_discarded_transactions_survive_a_scale_in() {
@@ -57,4 +103,53 @@ fn dead_letters_and_discarded_transactions_survive_a_scale_in() {
     staying.join("G", Default::default());
     run(&cluster, &["dead-letters", "resend", "G", "--group-only"]);
     assert_eq!(bodies(&staying.pull("G", "%RETRY%G", 0)), failed);
+}
+
+#[test]
+fn a_fixed_master_gets_a_carried_dead_letter_back_from_a_slave_that_joined_late() {
+    let group = Group::without_slaves(&Setup { config: SMALL_DISK, ..Setup::pair() });
+    let master = group.master();
+    add_carried_dead_letter(master);
+
+    let end = master.end();
+    expand_disk(group.slave());
+    group.slave().start_and_wait();
+    until("the slave to have the log", || group.slave().end() >= end);
+
+    master.kill();
+    fs::remove_dir_all(master.store()).unwrap();
+    expand_disk(master);
+    master.set("expectedSlaves", "1");
+    master.start_and_wait();
+    assert_eq!(dead_letter_at(master, 0).as_deref(), Some("carried"));
+}
+
+#[test]
+fn dead_letters_survive_failovers_to_slaves_that_joined_late() {
+    let group = Group::start(&Setup { config: SMALL_DISK, ..Setup::default() });
+    add_carried_dead_letter(group.broker(group.wait_healthy()));
+
+    // The slaves get only the copy, and no record of the dead-letter queue.
+    let master = group.wait_healthy();
+    let slave = group.next(master);
+    for member in [slave, group.next(slave)] {
+        expand_disk(group.broker(member));
+        replace_disk(&group, member);
+        group.wait_healthy();
+    }
+
+    let fail_over = || {
+        let master = group.wait_healthy();
+        group.broker(master).kill();
+        group.wait_for_successor(master);
+        group.broker(master).start();
+        group.broker(group.wait_healthy())
+    };
+    let master = fail_over();
+    assert_eq!(dead_letter_at(master, 0).as_deref(), Some("carried"));
+    add_dead_letter(&mut Wire::to(&master.addr()), "new");
+
+    let master = fail_over();
+    let letters = [0, 1].map(|offset| dead_letter_at(master, offset));
+    assert_eq!(letters, ["carried", "new"].map(|body| Some(body.to_owned())));
 }

@@ -131,7 +131,8 @@ impl Member {
         self.has_log_up_to(master.broker.store.written()).await;
         self.link_until("the slave is ready", |m| m.link().readiness().is_ok()).await;
         // The last record may be a metadata change, which is written to the log before it is applied.
-        let changes = self.broker.store.queue(METADATA_TOPIC, 0).map_or(0, |q| q.bounds().1 as i64);
+        let queue = self.broker.store.queue(METADATA_TOPIC, 0).filter(|q| q.bounds().0 < q.bounds().1);
+        let changes = queue.map_or(0, |q| q.bounds().1 as i64);
         let applied = || self.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0);
         until("the changes are applied", || applied() >= Some(changes)).await;
     }

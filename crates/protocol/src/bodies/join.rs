@@ -25,8 +25,8 @@ pub struct JoinReply {
     /// must copy them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lineage: Option<u64>,
-    /// Set only in the response of a slave to its master, which is about to copy its log: topic, queue id and first
-    /// offset of the queues that do not begin at 0.
+    /// Topic, queue id and first offset of the queues that do not begin at 0. Set by a fixed master, and by a slave for its
+    /// master, which is about to copy its log. An elected master sets [`ElectedLog::starts`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub starts: Vec<(String, u32, u64)>,
 }

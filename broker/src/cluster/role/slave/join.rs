@@ -101,8 +101,10 @@ pub(super) async fn join(attempt: &Attempt<'_>) -> Result<Joined, JoinError> {
 
     link.on_master_begin(&context.store, bounds.begin, elected.is_some());
     link.on_released(released);
-    if let Some(log) = elected {
-        let starts = QueueStarts { physical: log.begin, queues: log.starts.clone() };
+    // The log does not show a queue whose messages have all expired, or are left only as copies of dead letters.
+    if let Some(gantry) = &master.gantry {
+        let queues = elected.map_or(&gantry.starts, |log| &log.starts).clone();
+        let starts = QueueStarts { physical: bounds.begin, queues };
         blocking(|| context.store.record_starts(starts)).map_err(disk("record where queues begin"))?;
     }
 

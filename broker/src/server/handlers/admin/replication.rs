@@ -69,8 +69,8 @@ pub fn exchange_ha_info(
         let claim = broker.archive.record().token();
         let lineage = Some(broker.role.link().applied.lineage());
         let segment_bytes = Some(broker.store.segment_bytes());
-        let reply =
-            JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage, starts: Vec::new() };
+        let starts = if elected.is_some() { Vec::new() } else { broker.store.starts().queues };
+        let reply = JoinReply { dropped, elected, tables_damaged, claim, segment_bytes, lineage, starts };
         return Ok(Some((response, Some(reply))));
     }
 
