@@ -17,7 +17,8 @@ use protocol::json::JsonBody;
 use protocol::reasons::NotDurable;
 use protocol::requests::{
     CreateTopic, EncodeExt, NoFields, OffsetReply, PullMessage, PullMessageReply, QueryConsumerOffset,
-    QueueBound, SearchOffset, SendMessage, SendMessageReply, TopicName, UpdateConsumerOffset,
+    QueueBound, SearchOffset, SendMessage, SendMessageReply, StoreDeadLetters, TopicName,
+    UpdateConsumerOffset,
 };
 use remoting::Client;
 
@@ -134,9 +135,12 @@ impl EncodeExt for SendFields<'_> {
 }
 
 /// Stores the records of a pull from a dead-letter queue, or of discarded transactions, on another broker group.
-pub async fn store_dead_letters(client: &Client, records: &[u8]) -> Result<(), RequestError> {
+/// `resent` has the queue offsets of those that were resent.
+pub async fn store_dead_letters(client: &Client, records: &[u8], resent: &[u64]) -> Result<(), RequestError> {
+    let header =
+        StoreDeadLetters { resent: Vec::from_iter(resent.iter().map(u64::to_string)).join(",").into() };
     let call = Call { client, code: RequestCode::STORE_DEAD_LETTERS, timeout: crate::replica::TABLE_TIMEOUT };
-    call.send_checked(&NoFields, records).await.map(drop)
+    call.send_checked(&header, records).await.map(drop)
 }
 
 /// Pulls messages from a queue. With `PULL_SUSPEND` the broker may suspend the request for the time in the header, so

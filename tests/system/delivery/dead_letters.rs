@@ -106,6 +106,33 @@ fn dead_letters_and_discarded_transactions_survive_a_scale_in() {
 }
 
 #[test]
+fn a_dead_letter_that_was_resent_before_a_scale_in_is_not_resent_again() {
+    let options = Options { groups: 2, config: &[("writeGraceMillis", "0")], ..Options::default() };
+    let mut cluster = Cluster::from_manifest(&quick_manifest(&options));
+    run(&cluster, &["topic", "create", TOPIC]);
+    let resend = ["dead-letters", "resend", "G", "--group-only"];
+
+    // The resent copy is consumed, and disappears with its broker group.
+    let mut leaving = Wire::to(&cluster.broker(1));
+    leaving.join("G", Default::default());
+    add_dead_letter(&mut leaving, "resent");
+    run(&cluster, &resend);
+    let commit = [("consumerGroup", "G"), ("topic", "%RETRY%G"), ("queueId", "0"), ("commitOffset", "1")];
+    leaving.succeed(RequestCode::UPDATE_CONSUMER_OFFSET, &commit, b"");
+    add_dead_letter(&mut leaving, "waiting");
+
+    let removed = cluster.process(&cluster.broker_member(1)).unwrap();
+    cluster.edit(&quick_manifest(&Options { groups: 1, ..options }));
+    until("the broker group to be removed", || !removed.is_running());
+
+    let mut staying = Wire::to(&cluster.broker(0));
+    assert_eq!(bodies(&staying.pull("admin", "%DLQ%G", 0)), ["resent", "waiting"]);
+    staying.join("G", Default::default());
+    run(&cluster, &resend);
+    assert_eq!(bodies(&staying.pull("G", "%RETRY%G", 0)), ["waiting"]);
+}
+
+#[test]
 fn a_fixed_master_gets_a_carried_dead_letter_back_from_a_slave_that_joined_late() {
     let group = Group::without_slaves(&Setup { config: SMALL_DISK, ..Setup::pair() });
     let master = group.master();

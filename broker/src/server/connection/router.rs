@@ -84,7 +84,7 @@ pub fn dispatch(request: Request<'_>, caller: &Caller) -> Result<HandlerResult, 
         RequestCode::GET_RESOLVED_TRANSACTIONS => {
             resolved_transactions::query(broker, &decode_body(raw_body)?)?
         }
-        RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, raw_body)?,
+        RequestCode::STORE_DEAD_LETTERS => store_dead_letters::store(broker, &decode(frame)?, raw_body)?,
         RequestCode::STORE_LOSSES => store_losses::store(broker, &decode_body(raw_body)?)?,
         RequestCode::RECALL_MESSAGE => recall_message::recall(broker, &decode(frame)?)?,
         RequestCode::CONSUMER_SEND_MSG_BACK => send_back::send_back(broker, &decode(frame)?, may_block)?,

@@ -229,6 +229,12 @@ headers! {
         offset: i64 = "offset",
     }
 
+    /// STORE_DEAD_LETTERS (19045), a Gantry extension: takes over the records in the body from another broker group.
+    StoreDeadLetters<'a> {
+        /// The queue offsets that the resent dead letters have in these records, separated by commas.
+        resent: Cow<'a, str> = "resent" or Cow::Borrowed(""),
+    }
+
     /// CONSUMER_SEND_MSG_BACK (36): a consumer could not handle a message.
     SendMessageBack<'a> {
         /// Physical offset of the record.
