@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use daemon::files::{self, Mode};
 use parking_lot::Mutex;
 use protocol::names::METADATA_TOPIC;
 use protocol::reasons::{LogDamage, UnreadableRange, Warning};
@@ -22,6 +23,8 @@ use crate::log::role::Role;
 
 const TABLES: [&str; 7] =
     ["topics", "groups", "offsets", "offsets-taken", "subscriptions", "request-modes", "users"];
+/// An empty file next to the tables. It shows that a slave has joined this broker as its fixed master.
+const SLAVE_JOINED_FILE: &str = "slave-joined";
 /// How long the warning about a completed repair lasts.
 const REPAIR_WARNING_DURATION: Duration = Duration::from_secs(3600);
 /// Grace period before missing segments are reported. Replicas delete an expired segment up to one retention check
@@ -60,10 +63,14 @@ impl Repairs {
     /// Disk I/O failed.
     pub fn open(config: &Config, store: &Store, directory: &Path) -> io::Result<Repairs> {
         RealDisk.create_dir_all(directory)?;
+        // A master logs its changes for a slave, but also for an archive.
+        let has_logged_for_slave =
+            store.queue(METADATA_TOPIC, 0).is_some() && !config.live.archive.location.is_set();
         let has_replicas = config.live.elected
             || config.live.is_slave()
             || config.live.required_acks() > 1
-            || store.queue(METADATA_TOPIC, 0).is_some();
+            || has_logged_for_slave
+            || directory.join(SLAVE_JOINED_FILE).exists();
         let repairs = Repairs { has_replicas, directory: directory.to_owned(), state: Mutex::default() };
 
         // Every release creates this file before its first message. If it is missing, the other tables may have been
@@ -84,6 +91,17 @@ impl Repairs {
 
         repairs.refresh_damaged_tables();
         Ok(repairs)
+    }
+
+    /// Records for later starts that a slave may have a copy. Durable on return.
+    ///
+    /// # Errors
+    /// Disk I/O failed. The slave must not replicate yet.
+    pub fn on_slave_joined(&self) -> io::Result<()> {
+        // Two slaves must not write the file at once.
+        let _state = self.state.lock();
+        let path = self.directory.join(SLAVE_JOINED_FILE);
+        if path.exists() { Ok(()) } else { files::replace(&path, b"", Mode::Public) }
     }
 
     /// Returns the tables that may lack entries.

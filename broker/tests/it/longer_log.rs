@@ -197,3 +197,38 @@ async fn a_master_starts_without_its_slave_after_a_clean_stop_or_on_request() {
     }
     group.slave.stop().await;
 }
+
+fn archive_settings(dir: &Path) -> String {
+    format!("archiveUrl={}\narchiveOwner=own", settings::archive_url::of_directory(&dir.join("archive")))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_a_power_cut_a_broker_with_an_archive_waits_for_no_slave_that_it_never_had() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = dir.path().join("store");
+    let member = Member::start(&store, &SETTINGS).await;
+    // An archive makes a master log its changes, as a slave does.
+    member.broker.metadata.enable(&member.broker.offsets);
+    member.connect().await.create_topic("T", "1", "6").await;
+    member.stop().await;
+    std::fs::write(store.join("doubt.json"), OTHER_BOOT).unwrap();
+
+    write_live(dir.path(), &format!("configRevision=1\n{}", archive_settings(dir.path())));
+    let broker = ManagedBroker::start(dir.path(), &SETTINGS).await;
+    broker.ready().await;
+    broker.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_a_power_cut_a_master_with_an_archive_waits_for_the_slave_that_it_had() {
+    let group = Group::after_master_stopped().await;
+    group.cut_power();
+    let released_name = include_str!("../../../tests/released/1.0.0-formats/slave-marker.txt").trim();
+    assert!(group.path().join("store/config").join(released_name).exists());
+
+    let master = group.start_master(&archive_settings(group.path()), &[]).await;
+    master.status_until("the wait", |status| status.reason.contains("waiting for a slave")).await;
+
+    master.stop().await;
+    group.slave.stop().await;
+}

@@ -55,6 +55,9 @@ pub fn exchange_ha_info(
     };
     if r.broker_name.is_some() {
         broker.joins.check(&broker.identity, r, peer.addr).map_err(ResponseError::no_permission)?;
+        if broker.failover.is_none() {
+            blocking(|| broker.repairs.on_slave_joined()).map_err(ResponseError::failed)?;
+        }
         if broker.metadata.enable(&broker.offsets) {
             info!("first slave joined, logging topic, group and offset changes from now on");
         }

@@ -74,8 +74,7 @@ table! {
     /// Without this setting, any store of this broker is accepted, and so is an empty one.
     expectedStoreId: Text = "", Forbidden;
     /// How many slaves have a copy of a fixed master's log. After a power cut or with an empty store, the master waits
-    /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave or an archive, and
-    /// otherwise 0.
+    /// for that many, and copies what it lacks. Default: after a power cut 1 if it has had a slave, and otherwise 0.
     expectedSlaves: Text = "", Forbidden;
     /// Whether the cluster has other broker groups. While none of them responds, a consumer group that seems new may have
     /// started there, so it gets the messages since the last response.
