@@ -274,6 +274,20 @@ async fn an_administrator_ends_a_transaction_once() {
     assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_cannot_commit_a_transaction_whose_topic_was_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut wire = broker.connect().await;
+    let sent = wire.put("T", "paid", HALF).await;
+    wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
+
+    for (commit, code) in [("true", ResponseCode::TOPIC_NOT_EXIST), ("false", ResponseCode::SUCCESS)] {
+        let fields = [("msgId", sent.field("msgId")), ("commit", commit)];
+        assert_eq!(wire.call(RequestCode::DECIDE_TRANSACTION, &fields, b"").await.code, code);
+    }
+}
+
 async fn end_by_id(wire: &mut Wire, topic: &str, id: &str) -> ResponseCode {
     let fields = [
         ("producerGroup", topic),

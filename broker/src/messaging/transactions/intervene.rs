@@ -9,7 +9,7 @@ use protocol::requests::{DecideTransaction, ResumeCheckHalfMessage, physical_off
 use store::{Batch, Purpose};
 
 use super::origin::Origin;
-use super::resolve::{Resolution, not_open};
+use super::resolve::{Resolution, is_orphan, not_open};
 use super::{TransactionContext, checks, half, superseded};
 use crate::base::clock::now_ms;
 use crate::base::error::{ResponseError, append_error};
@@ -43,7 +43,7 @@ pub fn resume(
 /// Commits a transaction or rolls it back, in place of its producer. Blocks on disk I/O.
 ///
 /// # Errors
-/// The id is not that of a half message, or the transaction is already resolved.
+/// The id is not that of a half message, the transaction is already resolved, or a commit would deliver nothing.
 pub fn decide(
     context: &TransactionContext,
     r: &DecideTransaction<'_>,
@@ -52,9 +52,26 @@ pub fn decide(
     let (physical, _) = find_or_reopen(context, &r.msg_id, r.transaction_id.as_deref(), may_block)?;
     // The producer's decision about another copy of the half message comes first.
     superseded::end_resolved_here(context, &[physical]);
+    if r.commit {
+        check_deliverable(context, physical)?;
+    }
 
     let resolution = if r.commit { Resolution::Commit } else { Resolution::RollBack };
     context.transactions.resolve_or_reject(context, physical, resolution)
+}
+
+/// Rejects a half message whose topic was deleted after it was sent, even if that name exists again.
+fn check_deliverable(context: &TransactionContext, physical: u64) -> Result<(), ResponseError> {
+    let bytes = context.store.read_record(physical).map_err(ResponseError::failed)?;
+    let Decoded::Record(half) = message::decode(&bytes, bytes.len()) else { return Err(not_open(physical)) };
+    if !is_orphan(&context.store, &half) {
+        return Ok(());
+    }
+
+    let topic = pending::target(&half).map_or("", |(topic, _)| topic);
+    let remark =
+        format!("topic {topic} was deleted with its messages, including this one: roll the transaction back");
+    Err(ResponseError::no_topic(remark))
 }
 
 /// Returns the current physical offset of the half message with an offset message id.

@@ -633,7 +633,7 @@ fn write(catalog: &Catalog, claim: &Claim, resolution: Resolution) -> io::Result
 }
 
 /// Returns whether the topic of a half message was deleted after the producer had sent it.
-fn is_orphan(store: &Store, half: &Record<'_>) -> bool {
+pub(super) fn is_orphan(store: &Store, half: &Record<'_>) -> bool {
     pending::target(half).is_some_and(|(topic, _)| store.is_dropped(topic, Origin::of(half).physical))
 }
 
