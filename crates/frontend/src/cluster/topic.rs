@@ -23,6 +23,8 @@ pub struct Topic {
     writable_groups: Vec<String>,
     /// Index in `writable_groups` and queue id of each writable queue, or of each position of the list.
     writable: Vec<(usize, i32)>,
+    /// The runs of `writable` before any position moved. See [`original_list`].
+    original: Option<QueueList>,
     /// When a name server or a master last had no newer list.
     pub(super) confirmed_at: Mutex<Option<Instant>>,
     sends: AtomicUsize,
@@ -70,6 +72,12 @@ impl Topic {
                 open.map(|broker| (&broker.broker_name, broker.write_queue_nums)).collect()
             }
         };
+        let original = list.as_ref().map(|list| list.original.clone()).or_else(|| {
+            let first =
+                QueueList::of_groups(runs.iter().map(|(group, queues)| (group.as_str(), *queues as u32)))?;
+            original_list(&first, &first).or(Some(first))
+        });
+
         let mut writable_groups = Vec::from_iter(runs.iter().map(|(group, _)| (*group).clone()));
         writable_groups.sort();
         writable_groups.dedup();
@@ -87,6 +95,7 @@ impl Topic {
             config: TopicConfig::default(),
             writable_groups,
             writable,
+            original,
             confirmed_at: Mutex::default(),
             sends: cursor.into(),
             receives: cursor.into(),
@@ -104,14 +113,10 @@ impl Topic {
             .map(|queue| self.named(queue))
     }
 
-    /// Returns the queue of a key that, without a list, goes to [`Topic::only`] the broker group with the greatest weight.
-    /// The key has that position in the list, so it stays in its queue when the topic gets one.
+    /// Returns the queue of a key in the run of positions with the greatest weight. Runs are weighed by the same names
+    /// with and without a list, so the key stays in its queue when the topic gets one.
     pub fn queue_by_weight(&self, key: &str, weight: impl Fn(&str) -> u64) -> Option<(&str, i32)> {
-        let Some(FixedList { original, .. }) = &self.list else {
-            let broker = self.writable_groups().max_by_key(|broker| weight(broker))?;
-            return Some((broker, self.only(broker).queue_of(key)?.1));
-        };
-
+        let original = self.original.as_ref()?;
         let (index, run) = original.runs().enumerate().max_by_key(|(_, run)| weight(&run.group))?;
         let start: usize = original.runs().take(index).map(|run| run.queues as usize).sum();
         let position = start + jump_hash(java_hash(key).into(), run.queues as usize);
@@ -310,6 +315,12 @@ mod tests {
         for groups in [&[("a", 4), ("b", 4)][..], &[("b", 4)], &[("a", 4), ("b", 4), ("c", 4)]] {
             assert_eq!(queues(&topic(groups, Some("a:4;b:4"))), before, "{groups:?}");
         }
+    }
+
+    #[test]
+    fn the_first_list_moves_no_key_of_a_topic_that_some_broker_groups_lack() {
+        let groups = [("b", 4), ("d", 4)];
+        assert_eq!(queues(&topic(&groups, Some("b:4;d:4"))), queues(&topic(&groups, None)));
     }
 
     #[test]
